@@ -1,18 +1,18 @@
 package coop.sahkar.client;
 
-/** The form an answer must have. */
+/** The required response format (OpenAI's {@code response_format}). */
 public sealed interface AnswerFormat {
-    /** Any text. */
+    /** Unconstrained text. */
     record Text() implements AnswerFormat {}
 
-    /** Some JSON object. */
+    /** Any JSON object. */
     record JsonObject() implements AnswerFormat {}
 
     /**
-     * JSON that follows a schema.
+     * JSON that conforms to a schema.
      *
-     * @param name of the schema: letters, digits, {@code _} and {@code -}
-     * @param schema as JSON
+     * @param name the schema's name: letters, digits, {@code _} and {@code -}
+     * @param schema the JSON schema, as JSON text
      */
     record JsonSchema(String name, String schema) implements AnswerFormat {}
 }

@@ -10,38 +10,42 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An answer as a {@link Flow.Publisher}, for one subscriber: asked when he subscribes, read from
- * the provider no faster than he requests pieces. Cancelling the subscription cancels the work.
+ * A streamed completion as a {@link Flow.Publisher} for a single subscriber. The request is sent on
+ * subscription, and the response is read from the provider no faster than the subscriber requests
+ * pieces. Cancelling the subscription cancels the generation.
  */
 public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
-    private final Supplier<TokenStream> start;
-    private final AtomicBoolean taken = new AtomicBoolean();
+    private final Supplier<TokenStream> streamFactory;
+    private final AtomicBoolean subscribed = new AtomicBoolean();
     private final CompletableFuture<Completion> completion = new CompletableFuture<>();
 
-    AnswerPublisher(Supplier<TokenStream> start) {
-        this.start = start;
+    AnswerPublisher(Supplier<TokenStream> streamFactory) {
+        this.streamFactory = streamFactory;
     }
 
-    /** The whole answer once it is there, or an {@link InferenceException}. */
+    /**
+     * Returns a stage that completes with the full completion, or with an {@link
+     * InferenceException}.
+     */
     public CompletionStage<Completion> completion() {
         return completion.minimalCompletionStage();
     }
 
     @Override
     public void subscribe(Flow.Subscriber<? super TextPiece> subscriber) {
-        if (!taken.compareAndSet(false, true)) {
-            subscriber.onSubscribe(NOTHING);
+        if (!subscribed.compareAndSet(false, true)) {
+            subscriber.onSubscribe(NO_OP_SUBSCRIPTION);
             subscriber.onError(
                     new IllegalStateException(
                             "this answer has a subscriber already; ask again for another"));
             return;
         }
-        StreamSubscription reading = new StreamSubscription(subscriber, start.get());
-        subscriber.onSubscribe(reading);
-        AnswerThreads.thread("sahkar-answer", reading::run).start();
+        StreamSubscription subscription = new StreamSubscription(subscriber, streamFactory.get());
+        subscriber.onSubscribe(subscription);
+        AnswerThreads.thread("sahkar-answer", subscription::run).start();
     }
 
-    private static final Flow.Subscription NOTHING =
+    private static final Flow.Subscription NO_OP_SUBSCRIPTION =
             new Flow.Subscription() {
                 @Override
                 public void request(long n) {}
@@ -50,13 +54,13 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
                 public void cancel() {}
             };
 
-    /** The thread that pulls while there is demand. */
+    /** A subscription whose thread pulls from the token stream while there is demand. */
     private final class StreamSubscription implements Flow.Subscription {
         private final Flow.Subscriber<? super TextPiece> subscriber;
         private final TokenStream stream;
         private final Semaphore demand = new Semaphore(0);
         private volatile boolean cancelled;
-        private volatile @Nullable IllegalArgumentException wrong;
+        private volatile @Nullable IllegalArgumentException invalidDemand;
 
         StreamSubscription(Flow.Subscriber<? super TextPiece> subscriber, TokenStream stream) {
             this.subscriber = subscriber;
@@ -66,9 +70,10 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
         @Override
         public void request(long n) {
             if (n <= 0) {
-                wrong = new IllegalArgumentException("request more than 0 pieces, not " + n);
+                invalidDemand =
+                        new IllegalArgumentException("request more than 0 pieces, not " + n);
             }
-            // More than anybody reads is as good as all.
+            // Cap the demand at Integer.MAX_VALUE, which is effectively unbounded.
             demand.release(
                     (int) Math.max(1, Math.min(n, Integer.MAX_VALUE - demand.availablePermits())));
         }
@@ -84,8 +89,8 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
             try (stream) {
                 while (stream.hasNext()) {
                     demand.acquire();
-                    if (wrong != null) {
-                        throw wrong;
+                    if (invalidDemand != null) {
+                        throw invalidDemand;
                     }
                     if (cancelled) {
                         completion.completeExceptionally(cancellation());

@@ -4,13 +4,13 @@ import coop.sahkar.proto.RouteStage;
 import java.util.List;
 
 /**
- * Who answers: known as soon as a provider is at work.
+ * Identifies the model and route that serve a request; known as soon as a provider starts
+ * generating.
  *
- * @param requestId names the request in the provider's logs; empty when it gives no name
- * @param modelId the model that answers, as the provider names it; the pool says {@code
- *     name@digest}
- * @param promptTokens tokens of the prompt; 0 when they are told at the end only
- * @param route the pool's workers that serve it, in order; empty at other providers
+ * @param requestId the request's id in the provider's logs; empty if the provider reports none
+ * @param modelId the model id as the provider reports it; a pool uses {@code name@digest}
+ * @param promptTokens the number of prompt tokens; 0 if the provider reports it only at the end
+ * @param route the pool's workers that serve the request, in order; empty for other providers
  */
 public record Answering(
         String requestId, String modelId, int promptTokens, List<RouteStage> route) {

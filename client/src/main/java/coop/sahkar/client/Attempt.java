@@ -10,32 +10,32 @@ import coop.sahkar.proto.time.Time;
 import java.time.Duration;
 import java.util.Optional;
 
-/** One provider at work for one request: how long it may be silent, and what it used. */
+/** One attempt to serve a request with one provider; tracks its timeouts, timings and usage. */
 final class Attempt {
     private final Candidate candidate;
-    private final Answer answer;
+    private final Answer response;
     private final Need need;
     private final Dispatcher dispatcher;
     private final int firstChar;
     private final Time time;
-    private final Patience patience;
-    private final long begunMillis;
-    private final long begunNanos;
-    private long lifeNanos;
-    private Optional<Duration> firstText = Optional.empty();
-    private boolean over;
+    private final Patience timeouts;
+    private final long startMillis;
+    private final long startNanos;
+    private long lastActivityNanos;
+    private Optional<Duration> timeToFirstText = Optional.empty();
+    private boolean ended;
 
-    Attempt(Candidate candidate, Answer answer, Need need, Dispatcher dispatcher, int firstChar) {
+    Attempt(Candidate candidate, Answer response, Need need, Dispatcher dispatcher, int firstChar) {
         this.candidate = candidate;
-        this.answer = answer;
+        this.response = response;
         this.need = need;
         this.dispatcher = dispatcher;
         this.firstChar = firstChar;
         this.time = dispatcher.time();
-        this.patience = candidate.profile().patience().stretched(time);
-        this.begunMillis = time.monotonicMillis();
-        this.begunNanos = time.nanoTime();
-        this.lifeNanos = begunNanos;
+        this.timeouts = candidate.profile().patience().stretched(time);
+        this.startMillis = time.monotonicMillis();
+        this.startNanos = time.nanoTime();
+        this.lastActivityNanos = startNanos;
         dispatcher.listener().asked(candidate.pair().provider(), candidate.pair().model());
     }
 
@@ -43,58 +43,60 @@ final class Attempt {
         return candidate;
     }
 
-    Answer answer() {
-        return answer;
+    Answer response() {
+        return response;
     }
 
-    /** Index in the whole answer of the first character that is this provider's. */
+    /** Returns the index in the full completion text at which this attempt's output starts. */
     int firstChar() {
         return firstChar;
     }
 
     boolean hasText() {
-        return firstText.isPresent();
+        return timeToFirstText.isPresent();
     }
 
-    /** How much longer it may be silent; not positive: it is over. */
-    Duration patienceLeft() {
-        long spent = time.nanoTime() - (hasText() ? lifeNanos : begunNanos);
-        return (hasText() ? patience.silence() : patience.first()).minusNanos(spent);
+    /**
+     * Returns the time until the first-text or idle timeout; zero or negative once it has expired.
+     */
+    Duration remainingTimeout() {
+        long elapsedNanos = time.nanoTime() - (hasText() ? lastActivityNanos : startNanos);
+        return (hasText() ? timeouts.silence() : timeouts.first()).minusNanos(elapsedNanos);
     }
 
-    void alive() {
-        lifeNanos = time.nanoTime();
+    void onActivity() {
+        lastActivityNanos = time.nanoTime();
     }
 
-    void text() {
-        alive();
+    void onText() {
+        onActivity();
         if (!hasText()) {
-            Duration elapsed = since(begunNanos);
-            firstText = Optional.of(elapsed);
-            dispatcher.answered(candidate, elapsed);
+            Duration elapsed = elapsedSince(startNanos);
+            timeToFirstText = Optional.of(elapsed);
+            dispatcher.onFirstText(candidate, elapsed);
         }
     }
 
-    /** Time to the first text and from there to now, as seen from here. */
+    /** Returns the time to first text and the time since then, as measured by the client. */
     Completion.Timings timings() {
-        Duration total = since(begunNanos);
-        Duration first = firstText.orElse(total);
+        Duration total = elapsedSince(startNanos);
+        Duration first = timeToFirstText.orElse(total);
         return new Completion.Timings(first, total.minus(first));
     }
 
-    /** Tokens by estimate, for what was delivered so far. */
-    Completion.Usage estimate(CharSequence wholeText) {
-        String own = wholeText.subSequence(firstChar, wholeText.length()).toString();
-        return new Completion.Usage(need.promptTokens(), TokenEstimate.of(own), 0, true);
+    /** Estimates the token usage of this attempt from the text delivered so far. */
+    Completion.Usage estimateUsage(CharSequence wholeText) {
+        String ownText = wholeText.subSequence(firstChar, wholeText.length()).toString();
+        return new Completion.Usage(need.promptTokens(), TokenEstimate.of(ownText), 0, true);
     }
 
-    /** Counts it as over, once. */
+    /** Reports the end of the attempt to the dispatcher and the listener. Idempotent. */
     void end(Optional<FailureKind> failure, Completion.Usage usage) {
-        if (over) {
+        if (ended) {
             return;
         }
-        over = true;
-        dispatcher.ended(candidate, need, usage, begunMillis);
+        ended = true;
+        dispatcher.onAttemptEnded(candidate, need, usage, startMillis);
         dispatcher
                 .listener()
                 .ended(
@@ -102,12 +104,12 @@ final class Attempt {
                                 candidate.pair().provider(),
                                 candidate.pair().model(),
                                 failure,
-                                firstText,
-                                since(begunNanos),
+                                timeToFirstText,
+                                elapsedSince(startNanos),
                                 usage));
     }
 
-    private Duration since(long nanos) {
+    private Duration elapsedSince(long nanos) {
         return Duration.ofNanos(time.nanoTime() - nanos);
     }
 }

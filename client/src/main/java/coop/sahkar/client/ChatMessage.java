@@ -5,11 +5,12 @@ import java.util.List;
 /**
  * One message of a conversation.
  *
- * @param role who says it
- * @param content its text
- * @param images shown with it: {@code https:} addresses or {@code data:} URLs
- * @param toolCalls tools this message of the model asked for
- * @param toolCallId the call whose result a {@link Role#TOOL} message brings; else empty
+ * @param role the author's role
+ * @param content the message text
+ * @param images attached images, as {@code https:} or {@code data:} URLs
+ * @param toolCalls the tool calls that an assistant message requests
+ * @param toolCallId for a {@link Role#TOOL} message, the id of the call whose result it carries;
+ *     otherwise empty
  */
 public record ChatMessage(
         Role role,
@@ -22,23 +23,23 @@ public record ChatMessage(
         toolCalls = List.copyOf(toolCalls);
     }
 
-    /** A message of text alone. */
+    /** Creates a text-only message. */
     public ChatMessage(Role role, String content) {
         this(role, content, List.of(), List.of(), "");
     }
 
-    /** Who speaks. */
+    /** The role of a message's author. */
     public enum Role {
-        /** Instructions ahead of the conversation. */
+        /** Instructions that precede the conversation. */
         SYSTEM,
-        /** The person, or program, that asks. */
+        /** The person or program that sends the request. */
         USER,
         /** The model. */
         ASSISTANT,
-        /** A tool that was called. */
+        /** The result of a tool call. */
         TOOL;
 
-        /** {@code system}, {@code user}, {@code assistant} or {@code tool}. */
+        /** Returns {@code system}, {@code user}, {@code assistant} or {@code tool}. */
         public String wireName() {
             return switch (this) {
                 case SYSTEM -> "system";
@@ -57,7 +58,7 @@ public record ChatMessage(
         return new ChatMessage(Role.USER, content);
     }
 
-    /** A question about images. */
+    /** Creates a user message with images. */
     public static ChatMessage user(String content, List<String> images) {
         return new ChatMessage(Role.USER, content, images, List.of(), "");
     }
@@ -66,12 +67,12 @@ public record ChatMessage(
         return new ChatMessage(Role.ASSISTANT, content);
     }
 
-    /** What the model said when it asked for tools. */
+    /** Creates an assistant message that requests tool calls. */
     public static ChatMessage assistant(String content, List<ToolCall> toolCalls) {
         return new ChatMessage(Role.ASSISTANT, content, List.of(), toolCalls, "");
     }
 
-    /** What a tool returned. */
+    /** Creates a message that carries the result of a tool call. */
     public static ChatMessage tool(String toolCallId, String result) {
         return new ChatMessage(Role.TOOL, result, List.of(), List.of(), toolCallId);
     }

@@ -5,23 +5,23 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * Told what a client does, for metrics: who is asked, how it ends, how long requests wait. Called
- * on the threads that read answers, so it must be quick, must not throw, and is called by several
- * threads at once. It never sees prompts or answers.
+ * Receives client events for metrics: which provider is tried, how each attempt ends, and how long
+ * requests wait. Callbacks run concurrently on the threads that read responses, so they must be
+ * fast and thread-safe and must not throw. They never see prompts or completions.
  */
 public interface ClientListener {
-    /** Hears nothing. */
+    /** A listener that ignores all events. */
     ClientListener NONE = new ClientListener() {};
 
     /**
-     * How asking one provider ended.
+     * The outcome of one attempt with one provider.
      *
-     * @param provider its name
-     * @param model the model's name there
-     * @param failure why it failed; empty when it answered to the end
-     * @param firstText from the question to the first text; empty when none came
-     * @param total from the question to the end
-     * @param usage tokens, counted or estimated
+     * @param provider the provider's name
+     * @param model the model's name at that provider
+     * @param failure the kind of failure; empty if the response completed
+     * @param firstText the time from the request to the first text; empty if no text arrived
+     * @param total the time from the request to the end of the attempt
+     * @param usage the token usage, reported or estimated
      */
     record Attempt(
             String provider,
@@ -31,12 +31,15 @@ public interface ClientListener {
             Duration total,
             Completion.Usage usage) {}
 
-    /** A provider is asked. */
+    /** Called when a request is sent to a provider. */
     default void asked(String provider, String model) {}
 
-    /** It answered, failed, or was cancelled. */
+    /** Called when an attempt completes, fails or is cancelled. */
     default void ended(Attempt attempt) {}
 
-    /** A request waits, because everybody who could answer rests or is at a limit. */
+    /**
+     * Called when a request has to wait because every eligible provider is in cooldown or at a
+     * limit.
+     */
     default void waiting(Duration time) {}
 }

@@ -4,16 +4,17 @@ import java.time.Duration;
 import java.util.List;
 
 /**
- * A complete answer.
+ * A finished completion.
  *
- * @param text all of it
- * @param finishReason why it ended
- * @param usage what it took
- * @param timings how long it took
- * @param answering who answered; of a continued answer, who ended it
- * @param toolCalls tools the model wants called
- * @param parts who gave which part of the text; more than one where another provider went on
- * @param tried who was asked in vain before, in order
+ * @param text the full text
+ * @param finishReason why generation ended
+ * @param usage the token usage
+ * @param timings the time to first token and the decode time
+ * @param answering the model and route that served it; the last one if several providers
+ *     contributed
+ * @param toolCalls the tool calls that the model requests
+ * @param parts which provider produced which text range; more than one after a mid-stream failover
+ * @param tried the failed attempts that came before, in order
  */
 public record Completion(
         String text,
@@ -30,31 +31,30 @@ public record Completion(
         tried = List.copyOf(tried);
     }
 
-    /** Why an answer ended. */
+    /** Why generation ended. */
     public enum FinishReason {
-        /** The model ended its answer, or a stop string appeared. */
+        /** The model produced an end-of-generation token or a stop sequence. */
         STOP,
-        /** The asked-for length or the end of the context was reached. */
+        /** The token limit or the end of the context was reached. */
         LENGTH,
-        /** The model waits for the results of tools. */
+        /** The model is waiting for tool results. */
         TOOL_CALLS,
-        /** The provider's filter ended it. */
+        /** The provider's content filter ended generation. */
         FILTERED
     }
 
     /**
-     * Tokens counted.
+     * Token usage.
      *
-     * @param promptTokens tokens of the prompt
-     * @param completionTokens tokens generated, the one that ended the answer included
-     * @param cachedTokens tokens of the prompt that were not computed, because the provider still
-     *     had them from an earlier request; 0 where it does not say
-     * @param estimated whether the numbers are guesses from the length of the texts, because a
-     *     provider did not count
+     * @param promptTokens tokens in the prompt
+     * @param completionTokens tokens generated, including the end-of-generation token
+     * @param cachedTokens prompt tokens served from the provider's prefix cache; 0 if not reported
+     * @param estimated whether the counts are estimated from text length because a provider did not
+     *     report them
      */
     public record Usage(
             int promptTokens, int completionTokens, int cachedTokens, boolean estimated) {
-        /** Tokens as a provider counted them, none of them cached. */
+        /** Creates provider-reported usage with no cached tokens. */
         public Usage(int promptTokens, int completionTokens) {
             this(promptTokens, completionTokens, 0, false);
         }
@@ -65,20 +65,19 @@ public record Completion(
     }
 
     /**
-     * Times as the pool's head worker measured them, or as they were seen here where the provider
-     * does not tell.
+     * Timings as measured by the pool's head worker, or by the client if the provider reports none.
      *
-     * @param firstToken from start to first token
-     * @param decode from first to last token
+     * @param firstToken the time to first token
+     * @param decode the time from the first to the last token
      */
     public record Timings(Duration firstToken, Duration decode) {}
 
-    /** Whether another provider went on where one had stopped. */
+    /** Returns whether a second provider continued the text after the first one failed. */
     public boolean continued() {
         return parts.size() > 1;
     }
 
-    /** Tokens per second after the first; 0 when there was only one. */
+    /** Returns the decode rate, excluding the first token; 0 if only one token was generated. */
     public double tokensPerSecond() {
         double seconds = timings.decode().toNanos() / 1e9;
         return usage.completionTokens() > 1 && seconds > 0

@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** What came of an answer until now, from whomever. */
+/** Accumulates the output of one request across all providers that contributed to it. */
 final class CompletionAccumulator {
     private final StringBuilder text = new StringBuilder();
     private final List<Part> parts = new ArrayList<>();
@@ -23,8 +23,8 @@ final class CompletionAccumulator {
         return Optional.ofNullable(answering);
     }
 
-    void answering(Answering who) {
-        answering = who;
+    void answering(Answering source) {
+        answering = source;
     }
 
     void add(TextPiece piece) {
@@ -32,48 +32,54 @@ final class CompletionAccumulator {
         countedTokens += piece.tokens();
     }
 
-    /** Tokens delivered: counted where the provider tells, else estimated. */
+    /**
+     * Returns the number of tokens delivered: the provider's count where reported, otherwise an
+     * estimate.
+     */
     int tokens() {
         return Math.max(countedTokens, TokenEstimate.of(text.toString()));
     }
 
-    /** The provider of this part gives no more of it. */
-    void partEnded(Attempt attempt) {
+    /** Records the text range that the attempt produced, if any. */
+    void endPart(Attempt attempt) {
         if (text.length() > attempt.firstChar()) {
             var pair = attempt.candidate().pair();
             parts.add(new Part(pair.provider(), pair.model(), attempt.firstChar(), text.length()));
         }
     }
 
-    Completion completed(Attempt attempt, AnswerEvent.Finished done, Course course) {
-        partEnded(attempt);
-        Answering who = answering;
-        if (who == null) {
-            who = new Answering("", attempt.candidate().pair().model(), 0, List.of());
+    Completion toCompletion(Attempt attempt, AnswerEvent.Finished finished, Course history) {
+        endPart(attempt);
+        Answering source = answering;
+        if (source == null) {
+            source = new Answering("", attempt.candidate().pair().model(), 0, List.of());
         }
         return new Completion(
                 text.toString(),
-                done.reason(),
-                usage(attempt, done),
-                done.timings().orElseGet(attempt::timings),
-                who,
-                done.toolCalls(),
+                finished.reason(),
+                usage(attempt, finished),
+                finished.timings().orElseGet(attempt::timings),
+                source,
+                finished.toolCalls(),
                 parts,
-                tried(course));
+                tried(history));
     }
 
-    private Completion.Usage usage(Attempt attempt, AnswerEvent.Finished done) {
-        Completion.Usage last = done.usage().orElseGet(() -> attempt.estimate(text));
+    private Completion.Usage usage(Attempt attempt, AnswerEvent.Finished finished) {
+        Completion.Usage lastUsage = finished.usage().orElseGet(() -> attempt.estimateUsage(text));
         if (attempt.firstChar() == 0) {
-            return last;
+            return lastUsage;
         }
-        int before = TokenEstimate.of(text.substring(0, attempt.firstChar()));
+        int earlierTokens = TokenEstimate.of(text.substring(0, attempt.firstChar()));
         return new Completion.Usage(
-                last.promptTokens(), before + last.completionTokens(), last.cachedTokens(), true);
+                lastUsage.promptTokens(),
+                earlierTokens + lastUsage.completionTokens(),
+                lastUsage.cachedTokens(),
+                true);
     }
 
-    static List<Tried> tried(Course course) {
-        return course.missed().stream()
+    static List<Tried> tried(Course history) {
+        return history.missed().stream()
                 .map(m ->
                         new Tried(
                                 m.candidate().pair().provider(),

@@ -6,13 +6,13 @@ import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where a coordinator listens.
+ * The network address of a coordinator.
  *
- * @param host name or address; IPv6 without brackets
+ * @param host a host name or IP address; IPv6 without brackets
  * @param port 1 to 65535
  */
 public record CoordinatorAddress(String host, int port) {
-    /** Where a coordinator listens unless told otherwise. */
+    /** The default coordinator port. */
     public static final int DEFAULT_PORT = 7311;
 
     public CoordinatorAddress {
@@ -22,9 +22,9 @@ public record CoordinatorAddress(String host, int port) {
     }
 
     /**
-     * Reads {@code http://host:port}, {@code host:port} or {@code host}.
+     * Parses {@code http://host:port}, {@code host:port} or {@code host}.
      *
-     * @throws IllegalArgumentException in a sentence, if it is none of these
+     * @throws IllegalArgumentException if the text has none of these forms
      */
     public static CoordinatorAddress parse(String text) {
         String trimmed = text.strip();
@@ -36,26 +36,26 @@ public record CoordinatorAddress(String host, int port) {
         try {
             URI uri = new URI(trimmed.contains("://") ? trimmed : "http://" + trimmed);
             String path = uri.getPath();
-            boolean plain = "http".equalsIgnoreCase(uri.getScheme());
-            if (plain && uri.getHost() != null && (path.isEmpty() || path.equals("/"))) {
+            boolean isHttp = "http".equalsIgnoreCase(uri.getScheme());
+            if (isHttp && uri.getHost() != null && (path.isEmpty() || path.equals("/"))) {
                 String host = uri.getHost().replaceAll("^\\[|]$", "");
                 return new CoordinatorAddress(
                         host, uri.getPort() == -1 ? DEFAULT_PORT : uri.getPort());
             }
         } catch (URISyntaxException | IllegalArgumentException e) {
-            throw notAnAddress(text, e);
+            throw invalidAddress(text, e);
         }
-        throw notAnAddress(text, null);
+        throw invalidAddress(text, null);
     }
 
-    private static IllegalArgumentException notAnAddress(String text, @Nullable Exception cause) {
+    private static IllegalArgumentException invalidAddress(String text, @Nullable Exception cause) {
         return new IllegalArgumentException(
                 "\"%s\" is not a coordinator's address; write host:port or http://host:port"
                         .formatted(text),
                 cause);
     }
 
-    /** {@code host:port}, with brackets round an IPv6 address. */
+    /** Returns {@code host:port}, with brackets around an IPv6 address. */
     @Override
     public String toString() {
         return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;

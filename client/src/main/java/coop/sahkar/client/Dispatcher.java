@@ -18,9 +18,9 @@ import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
- * The router with a clock, chance and a memory that all requests of a client share. Deciding and
- * counting are one step under a lock, so that requests at the same time don't pass a limit
- * together.
+ * Wraps the pure {@link Router} with a clock, randomness and the provider state that all requests
+ * of a client share. Choosing a provider and charging its limits happen under one lock, so that
+ * concurrent requests cannot exceed a limit together.
  */
 final class Dispatcher {
     private final List<Provider> providers;
@@ -64,42 +64,44 @@ final class Dispatcher {
         return Router.candidates(need, profiles);
     }
 
-    /** Decides, and counts the request if somebody is to be asked. */
-    synchronized Step next(Need need, List<Candidate> candidates, Course course, Policy policy) {
+    /** Chooses the next step and, if it sends the request, charges the provider's limits. */
+    synchronized Step nextStep(
+            Need need, List<Candidate> candidates, Course history, Policy policy) {
         long now = time.monotonicMillis();
-        Step step = Router.next(need, candidates, standings, course, policy, now);
+        Step step = Router.next(need, candidates, standings, history, policy, now);
         if (step instanceof Step.Ask ask) {
             standings = standings.begun(ask.candidate(), need, now);
         }
         return step;
     }
 
-    synchronized Course failed(Candidate candidate, Failure failure, Course course, Policy policy) {
+    synchronized Course onFailure(
+            Candidate candidate, Failure failure, Course history, Policy policy) {
         long now = time.monotonicMillis();
         if (policy.rests()) {
             standings = standings.failed(candidate.pair(), failure, now);
         }
-        double chance = ThreadLocalRandom.current().nextDouble();
-        return course.missed(candidate, failure, policy, now, chance);
+        double jitter = ThreadLocalRandom.current().nextDouble();
+        return history.missed(candidate, failure, policy, now, jitter);
     }
 
-    synchronized void answered(Candidate candidate, Duration toText) {
-        standings = standings.answered(candidate.pair(), toText.toMillis());
+    synchronized void onFirstText(Candidate candidate, Duration timeToFirstText) {
+        standings = standings.answered(candidate.pair(), timeToFirstText.toMillis());
     }
 
-    synchronized void exhausted(Candidate candidate, Duration rest) {
-        standings = standings.exhausted(candidate.pair(), rest, time.monotonicMillis());
+    synchronized void onExhausted(Candidate candidate, Duration cooldown) {
+        standings = standings.exhausted(candidate.pair(), cooldown, time.monotonicMillis());
     }
 
-    synchronized void ended(
-            Candidate candidate, Need need, Completion.Usage usage, long begunMillis) {
+    synchronized void onAttemptEnded(
+            Candidate candidate, Need need, Completion.Usage usage, long startMillis) {
         standings =
                 standings.ended(
                         candidate,
                         need,
                         usage.promptTokens(),
                         usage.completionTokens(),
-                        begunMillis,
+                        startMillis,
                         time.monotonicMillis());
     }
 

@@ -11,51 +11,54 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
 
-/** What a caller is told when nobody answers: who failed and how, who was not asked and why. */
+/**
+ * Builds the failure reported when no provider can serve a request: which providers failed and how,
+ * and which were skipped and why.
+ */
 final class FailureSummary {
     private FailureSummary() {}
 
-    static Failure failure(Need need, Course course, List<Skipped> skipped) {
-        List<Skipped> others =
+    static Failure failure(Need need, Course history, List<Skipped> skipped) {
+        List<Skipped> notTried =
                 skipped.stream()
-                        .filter(s -> course.missed().stream().noneMatch(m -> sameAs(s, m)))
+                        .filter(s -> history.missed().stream().noneMatch(m -> isSameModel(s, m)))
                         .toList();
-        return course.last()
-                .map(last -> afterAsking(last.failure(), course, others))
-                .orElseGet(() -> nobodyAsked(need, others));
+        return history.last()
+                .map(last -> afterAttempts(last.failure(), history, notTried))
+                .orElseGet(() -> withoutAttempts(need, notTried));
     }
 
-    private static boolean sameAs(Skipped skipped, Course.Miss miss) {
+    private static boolean isSameModel(Skipped skipped, Course.Miss miss) {
         return skipped.candidate().pair().equals(miss.candidate().pair());
     }
 
-    /** One provider alone speaks for itself; of several, each is told about. */
-    private static Failure afterAsking(Failure last, Course course, List<Skipped> others) {
-        if (course.missed().size() == 1 && others.isEmpty()) {
+    /** Returns a single failure unchanged; otherwise combines the messages of all providers. */
+    private static Failure afterAttempts(Failure last, Course history, List<Skipped> notTried) {
+        if (history.missed().size() == 1 && notTried.isEmpty()) {
             return last;
         }
-        List<String> sentences = new ArrayList<>();
-        for (Course.Miss miss : course.missed()) {
-            sentences.add(
+        List<String> messages = new ArrayList<>();
+        for (Course.Miss miss : history.missed()) {
+            messages.add(
                     "%s: %s"
                             .formatted(
                                     miss.candidate().profile().name(), miss.failure().message()));
         }
-        if (!others.isEmpty()) {
-            sentences.add("Not asked: " + reasons(others) + ".");
+        if (!notTried.isEmpty()) {
+            messages.add("Not asked: " + reasons(notTried) + ".");
         }
         return new Failure(
                 last.kind(),
-                sentences.stream().distinct().collect(Collectors.joining(" ")),
+                messages.stream().distinct().collect(Collectors.joining(" ")),
                 last.field(),
-                soonest(course, others),
+                earliestRetry(history, notTried),
                 last.again(),
                 last.problem(),
                 last.cause(),
                 last.elsewhere());
     }
 
-    private static Failure nobodyAsked(Need need, List<Skipped> skipped) {
+    private static Failure withoutAttempts(Need need, List<Skipped> skipped) {
         if (skipped.isEmpty()) {
             return Failure.of(
                     FailureKind.NOT_FOUND,
@@ -63,10 +66,10 @@ final class FailureSummary {
                             ? "No provider names a model; name one in the request."
                             : "No provider offers '%s'.".formatted(need.model()));
         }
-        Optional<Duration> rest = soonest(Course.NEW, skipped);
+        Optional<Duration> retryAfter = earliestRetry(Course.NEW, skipped);
         String message = "No provider can answer this: " + reasons(skipped) + ".";
-        return rest.isPresent()
-                ? Failure.of(FailureKind.RATE, message).retryAfter(rest)
+        return retryAfter.isPresent()
+                ? Failure.of(FailureKind.RATE, message).retryAfter(retryAfter)
                 : Failure.of(FailureKind.BAD_REQUEST, message);
     }
 
@@ -81,18 +84,21 @@ final class FailureSummary {
                 .collect(Collectors.joining("; "));
     }
 
-    private static Optional<Duration> soonest(Course course, List<Skipped> skipped) {
-        Optional<Duration> stated =
-                course.missed().stream()
+    private static Optional<Duration> earliestRetry(Course history, List<Skipped> skipped) {
+        Optional<Duration> fromProviders =
+                history.missed().stream()
                         .flatMap(m -> m.failure().retryAfter().stream())
                         .min(Duration::compareTo);
-        Optional<Duration> ready =
+        Optional<Duration> fromLimits =
                 skipped.stream()
                         .filter(s -> s.readyInMillis() != Long.MAX_VALUE && s.readyInMillis() > 0)
                         .map(s -> Duration.ofMillis(s.readyInMillis()))
                         .min(Duration::compareTo);
-        return stated.isPresent() && ready.isPresent()
-                ? Optional.of(stated.get().compareTo(ready.get()) < 0 ? stated.get() : ready.get())
-                : stated.or(() -> ready);
+        return fromProviders.isPresent() && fromLimits.isPresent()
+                ? Optional.of(
+                        fromProviders.get().compareTo(fromLimits.get()) < 0
+                                ? fromProviders.get()
+                                : fromLimits.get())
+                : fromProviders.or(() -> fromLimits);
     }
 }

@@ -1,16 +1,16 @@
 package coop.sahkar.client;
 
 /**
- * Told of an answer as it comes, on a thread of its own: pieces in order, then one of {@link
- * #completed} and {@link #failed}.
+ * Receives a streamed completion on a dedicated thread: the pieces in order, then exactly one of
+ * {@link #completed} and {@link #failed}.
  */
 public interface GenerationListener {
-    /** The next piece. */
+    /** Called with the next piece of text. */
     void piece(TextPiece piece);
 
-    /** The answer is complete. */
+    /** Called when the completion has finished. */
     void completed(Completion completion);
 
-    /** It cannot be completed. */
+    /** Called when the generation has failed. */
     void failed(InferenceException failure);
 }

@@ -10,29 +10,30 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 
 /**
- * How a model is to answer. Ranges beyond "not negative" are checked by the pool, which names the
- * field that is wrong.
+ * Sampling and length options of a request. The client only rejects negative counts; the pool
+ * validates all other ranges and names the invalid field.
  *
- * @param maxTokens most tokens to generate, fewer if the prompt leaves less of the context; 0: as
- *     many as the pool grants by default, 2048 unless its members chose another number; more than
- *     the model's whole context is refused
- * @param stop the answer ends before the first of these that appears
- * @param timeout how long the whole answer may take; empty: as long as it takes
- * @param temperature 0 is greedy: the likeliest token every time
- * @param topK keep the k likeliest; 0 is off
- * @param topP keep the smallest set with this probability; 1 is off
- * @param minP drop tokens less likely than this share of the likeliest; 0 is off
- * @param typicalP locally typical sampling; 1 is off
- * @param repetitionPenalty divides the logits of recent tokens; 1 is off
- * @param frequencyPenalty subtracted per occurrence among the recent tokens; 0 is off
- * @param presencePenalty subtracted once for each recent token; 0 is off
- * @param penaltyWindow how many tokens back "recent" goes; -1 is the whole session
- * @param logitBias added to the logits of these tokens
- * @param seed the same request with the same seed gives the same text; empty: a new one each time
- * @param prediction what the answer will look like as far as you know, such as a file that is to be
- *     edited; a pool then answers sooner, and says the same. Other services do not hear of it
- * @param drafts whether a pool may compute tokens ahead that it guesses. Tokens that are computed
- *     together are rounded otherwise in their last bits; without, each is computed by itself
+ * @param maxTokens the maximum number of tokens to generate, reduced if the prompt leaves less
+ *     context; 0 selects the pool's default (2048 unless its policy says otherwise); a value above
+ *     the model's context length is rejected
+ * @param stop stop sequences; the completion ends before the first one that appears
+ * @param timeout the time limit for the whole completion; empty for none
+ * @param temperature the sampling temperature; 0 is greedy
+ * @param topK keeps the k most likely tokens; 0 disables
+ * @param topP keeps the smallest set of tokens with this cumulative probability; 1 disables
+ * @param minP drops tokens whose probability is below this fraction of the highest; 0 disables
+ * @param typicalP locally typical sampling; 1 disables
+ * @param repetitionPenalty divides the logits of recent tokens; 1 disables
+ * @param frequencyPenalty subtracted per occurrence among the recent tokens; 0 disables
+ * @param presencePenalty subtracted once for each recent token; 0 disables
+ * @param penaltyWindow the number of recent tokens that penalties consider; -1 for the whole
+ *     session
+ * @param logitBias added to the logits, by token id
+ * @param seed the same request with the same seed gives the same text; empty for a random seed
+ * @param prediction the predicted output, such as a file being edited; a pool uses it to generate
+ *     the same text faster. It is not sent to other providers
+ * @param drafts whether a pool may use speculative decoding. Batched tokens round differently in
+ *     the last bits; if false, each token is computed on its own
  */
 public record GenerationOptions(
         int maxTokens,
@@ -54,15 +55,15 @@ public record GenerationOptions(
 
     private static final int DEFAULT_PENALTY_WINDOW = 64;
 
-    /** Plain sampling at temperature 1 until the model ends its answer. */
+    /** Plain sampling at temperature 1 until the model stops. */
     public static final GenerationOptions DEFAULT = builder().build();
 
     public GenerationOptions {
         stop = List.copyOf(stop);
         logitBias = Map.copyOf(logitBias);
-        notNegative("maxTokens", maxTokens);
-        notNegative("topK", topK);
-        logitBias.keySet().forEach(token -> notNegative("logitBias", token));
+        requireNonNegative("maxTokens", maxTokens);
+        requireNonNegative("topK", topK);
+        logitBias.keySet().forEach(token -> requireNonNegative("logitBias", token));
         if (timeout.filter(t -> t.isZero() || t.isNegative()).isPresent()) {
             throw new IllegalArgumentException("timeout must be positive, not " + timeout.get());
         }
@@ -73,36 +74,36 @@ public record GenerationOptions(
     }
 
     /**
-     * Options that ask for something and that not every service takes, by their names in OpenAI's
-     * API or where that has none, in the one most servers follow.
+     * Returns the non-default options that not every provider supports, by their names in the
+     * OpenAI API or, where it has none, the names that most servers use.
      */
     public SortedSet<String> parameters() {
-        SortedSet<String> set = new TreeSet<>();
-        addIf(set, "seed", seed.isPresent());
-        addIf(set, "top_k", topK != 0);
-        addIf(set, "min_p", minP != 0);
-        addIf(set, "typical_p", typicalP != 1);
-        addIf(set, "repetition_penalty", repetitionPenalty != 1);
-        addIf(set, "frequency_penalty", frequencyPenalty != 0);
-        addIf(set, "presence_penalty", presencePenalty != 0);
-        addIf(set, "penalty_window", penaltyWindow != DEFAULT_PENALTY_WINDOW);
-        addIf(set, "logit_bias", !logitBias.isEmpty());
-        return set;
+        SortedSet<String> names = new TreeSet<>();
+        addIf(names, "seed", seed.isPresent());
+        addIf(names, "top_k", topK != 0);
+        addIf(names, "min_p", minP != 0);
+        addIf(names, "typical_p", typicalP != 1);
+        addIf(names, "repetition_penalty", repetitionPenalty != 1);
+        addIf(names, "frequency_penalty", frequencyPenalty != 0);
+        addIf(names, "presence_penalty", presencePenalty != 0);
+        addIf(names, "penalty_window", penaltyWindow != DEFAULT_PENALTY_WINDOW);
+        addIf(names, "logit_bias", !logitBias.isEmpty());
+        return names;
     }
 
-    private static void addIf(Set<String> set, String name, boolean asked) {
-        if (asked) {
-            set.add(name);
+    private static void addIf(Set<String> names, String name, boolean condition) {
+        if (condition) {
+            names.add(name);
         }
     }
 
-    private static void notNegative(String what, int value) {
+    private static void requireNonNegative(String name, int value) {
         if (value < 0) {
-            throw new IllegalArgumentException(what + " must not be negative, it is " + value);
+            throw new IllegalArgumentException(name + " must not be negative, it is " + value);
         }
     }
 
-    /** Collects options; what is not set keeps its default. */
+    /** Builds options; anything not set keeps its default. */
     public static final class Builder {
         private int maxTokens;
         private List<String> stop = List.of();
@@ -123,43 +124,52 @@ public record GenerationOptions(
 
         private Builder() {}
 
-        /** Most tokens to generate; 0, the default: as many as the context has room for. */
+        /**
+         * Sets the maximum number of tokens to generate; 0, the default, leaves the limit to the
+         * provider.
+         */
         public Builder maxTokens(int value) {
             maxTokens = value;
             return this;
         }
 
-        /** The answer ends before the first of these that appears. */
+        /** Sets the stop sequences; the completion ends before the first one that appears. */
         public Builder stop(String... values) {
             stop = List.of(values);
             return this;
         }
 
-        /** How long the whole answer may take. */
+        /** Sets the time limit for the whole completion. */
         public Builder timeout(Duration value) {
             timeout = Optional.of(value);
             return this;
         }
 
-        /** 0 is greedy. Default 1. */
+        /** Sets the temperature; 0 is greedy. Default: 1. */
         public Builder temperature(double value) {
             temperature = (float) value;
             return this;
         }
 
-        /** Keep the k likeliest; 0, the default, is off. */
+        /** Keeps the k most likely tokens; 0, the default, disables. */
         public Builder topK(int value) {
             topK = value;
             return this;
         }
 
-        /** Keep the smallest set with this probability; 1, the default, is off. */
+        /**
+         * Keeps the smallest set of tokens with this cumulative probability; 1, the default,
+         * disables.
+         */
         public Builder topP(double value) {
             topP = (float) value;
             return this;
         }
 
-        /** Drop tokens less likely than this share of the likeliest; 0, the default, is off. */
+        /**
+         * Drops tokens whose probability is below this fraction of the highest; 0, the default,
+         * disables.
+         */
         public Builder minP(double value) {
             minP = (float) value;
             return this;
@@ -189,31 +199,34 @@ public record GenerationOptions(
             return this;
         }
 
-        /** How many tokens back "recent" goes; -1 is the whole session. Default 64. */
+        /**
+         * Sets the number of recent tokens that penalties consider; -1 for the whole session.
+         * Default: 64.
+         */
         public Builder penaltyWindow(int value) {
             penaltyWindow = value;
             return this;
         }
 
-        /** Added to the logits of these tokens. */
+        /** Sets the bias added to the logits, by token id. */
         public Builder logitBias(Map<Integer, Float> value) {
             logitBias = value;
             return this;
         }
 
-        /** The same request with the same seed gives the same text. */
+        /** Sets the seed; the same request with the same seed gives the same text. */
         public Builder seed(long value) {
             seed = OptionalLong.of(value);
             return this;
         }
 
-        /** What the answer will look like, as far as you know; it comes sooner then. */
+        /** Sets the predicted output, which lets a pool generate faster. */
         public Builder prediction(String value) {
             prediction = value;
             return this;
         }
 
-        /** Whether a pool may compute tokens ahead that it guesses. Default true. */
+        /** Sets whether a pool may use speculative decoding. Default: true. */
         public Builder drafts(boolean value) {
             drafts = value;
             return this;

@@ -18,17 +18,17 @@ import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
- * Asks models: those of a pool, and where the caller names more providers, those of others when the
- * pool cannot. Safe for use by many threads; make one and keep it.
+ * Sends inference requests to a pool and, if more providers are configured, falls back to them.
+ * Thread-safe; create one client and reuse it.
  *
  * {@snippet file="coop/sahkar/client/ExampleTest.java" region="example"}
  *
- * <p>With several providers, a {@link Policy} says who is asked first, how often, and who next:
+ * <p>With several providers, a {@link Policy} controls their order, retries and failover:
  *
  * {@snippet file="coop/sahkar/client/ExampleTest.java" region="providers"}
  *
- * <p>Failures are {@link InferenceException}s, whose nested classes tell the cases apart and which
- * name everybody who was asked.
+ * <p>Failures are {@link InferenceException}s. Their nested classes distinguish the causes, and
+ * they list every provider that was tried.
  */
 public final class InferenceClient implements AutoCloseable {
     private final Dispatcher dispatcher;
@@ -40,10 +40,10 @@ public final class InferenceClient implements AutoCloseable {
     }
 
     /**
-     * A client of the pool behind these coordinators. Nothing is connected until the first request.
+     * Creates a client for the pool with these coordinators. It connects on the first request.
      *
      * @param addresses each {@code http://host:port}, {@code host:port} or {@code host}
-     * @throws IllegalArgumentException in a sentence, if one of them is no address
+     * @throws IllegalArgumentException if an address is invalid
      */
     public static InferenceClient connect(String... addresses) {
         return builder().addresses(Arrays.asList(addresses)).build();
@@ -53,15 +53,18 @@ public final class InferenceClient implements AutoCloseable {
         return new Builder();
     }
 
-    /** The same client, with what it remembers and its connections, under another policy. */
+    /**
+     * Returns a client with another policy that shares this client's connections and provider
+     * state.
+     */
     public InferenceClient under(Policy other) {
         return new InferenceClient(dispatcher, other);
     }
 
     /**
-     * Asks and waits for the whole answer.
+     * Sends a request and waits for the full completion. An interrupt cancels the generation.
      *
-     * @throws InferenceException if there is none; an interrupt cancels the generation
+     * @throws InferenceException if the request fails
      */
     public Completion complete(InferenceRequest request) {
         try (TokenStream stream = stream(request)) {
@@ -69,33 +72,33 @@ public final class InferenceClient implements AutoCloseable {
         }
     }
 
-    /** Asks and gives the answer as it comes, to be pulled by the caller. */
+    /** Sends a request and returns a stream from which the caller pulls the completion. */
     public TokenStream stream(InferenceRequest request) {
         long seed = ThreadLocalRandom.current().nextLong();
         return new TokenStream(request, request.options().seed().orElse(seed), dispatcher, policy);
     }
 
     /**
-     * Asks and tells a listener of the answer as it comes.
+     * Sends a request and pushes the completion to a listener as it is generated.
      *
-     * @return cancels the generation when run
+     * @return an action that cancels the generation
      */
     public Runnable stream(InferenceRequest request, GenerationListener listener) {
         TokenStream stream = stream(request);
-        AnswerThreads.thread("sahkar-answer", () -> tell(stream, listener)).start();
+        AnswerThreads.thread("sahkar-answer", () -> forward(stream, listener)).start();
         return stream::cancel;
     }
 
-    /** The answer as a publisher; asked when somebody subscribes. */
+    /** Returns the completion as a publisher; the request is sent on subscription. */
     public AnswerPublisher publish(InferenceRequest request) {
         return new AnswerPublisher(() -> stream(request));
     }
 
     /**
-     * The models of the pool, by name.
+     * Lists the pool's models, sorted by name.
      *
-     * @throws InferenceException if no coordinator can be asked
-     * @throws IllegalStateException if the client has no pool among its providers
+     * @throws InferenceException if no coordinator responds
+     * @throws IllegalStateException if none of the client's providers is a pool
      */
     public List<ModelInfo> models() {
         return dispatcher.providers().stream()
@@ -106,22 +109,22 @@ public final class InferenceClient implements AutoCloseable {
                 .models();
     }
 
-    /** What is known of the providers, in the caller's order. */
+    /** Returns the providers' profiles in configuration order. */
     public List<Profile> providers() {
         return dispatcher.providers().stream().map(Provider::profile).toList();
     }
 
-    /** Tokens of a request's prompt, guessed from its length; a finished answer has real counts. */
+    /** Estimates the prompt tokens from the text length; a finished completion has exact counts. */
     public int estimateTokens(InferenceRequest request) {
         return TokenEstimate.of(request);
     }
 
     /**
-     * Tokens of a request's prompt, by the tokenizer and the chat template of the first provider
-     * that has the model; guessed from the length where that one has no way to tell, as services
-     * other than a pool.
+     * Counts the prompt tokens with the tokenizer and chat template of the first provider that has
+     * the model. Falls back to an estimate if that provider cannot count tokens; of the built-in
+     * providers only a pool can.
      *
-     * @throws InferenceException if the provider cannot be asked
+     * @throws InferenceException if the request to the provider fails
      */
     public int countTokens(InferenceRequest request) {
         for (Provider provider : dispatcher.providers()) {
@@ -134,13 +137,13 @@ public final class InferenceClient implements AutoCloseable {
         return estimateTokens(request);
     }
 
-    /** Cancels what is running and drops the connections. */
+    /** Cancels running requests and closes the connections. */
     @Override
     public void close() {
         dispatcher.close();
     }
 
-    private static void tell(TokenStream stream, GenerationListener listener) {
+    private static void forward(TokenStream stream, GenerationListener listener) {
         try (stream) {
             while (stream.hasNext()) {
                 listener.piece(stream.next());
@@ -151,7 +154,7 @@ public final class InferenceClient implements AutoCloseable {
         }
     }
 
-    /** Collects where and how to connect. */
+    /** Builds a client. */
     public static final class Builder {
         private final List<Provider> providers = new ArrayList<>();
         private List<CoordinatorAddress> addresses =
@@ -166,11 +169,10 @@ public final class InferenceClient implements AutoCloseable {
         private Builder() {}
 
         /**
-         * The coordinators to ask, the preferred one first. Default: this machine's. Without effect
-         * beside {@link #providers}, among which a {@link PoolProvider} may be.
+         * Sets the coordinators, the preferred one first. Default: the one on localhost. Ignored if
+         * {@link #providers} is set, which may include a {@link PoolProvider}.
          *
-         * @throws IllegalArgumentException in a sentence, if one of them is no address, or there is
-         *     none
+         * @throws IllegalArgumentException if an address is invalid or the list is empty
          */
         public Builder addresses(List<String> values) {
             if (values.isEmpty()) {
@@ -181,11 +183,10 @@ public final class InferenceClient implements AutoCloseable {
         }
 
         /**
-         * Speaks encrypted, and only with coordinators of the co-operative whose certificate this
-         * file holds. Default: unencrypted, for pools on this machine. Without effect beside {@link
-         * #providers}.
+         * Enables TLS and trusts only coordinators certified by the CA certificate in this file.
+         * Default: plaintext, for pools on this machine. Ignored if {@link #providers} is set.
          *
-         * @throws IllegalArgumentException in a sentence, if the file holds no certificate
+         * @throws IllegalArgumentException if the file contains no certificate
          */
         public Builder authority(Path certificate) {
             try {
@@ -203,30 +204,32 @@ public final class InferenceClient implements AutoCloseable {
         }
 
         /**
-         * The API key that the pool's operator gave the caller. Default: none, which a pool may
-         * serve too. Without effect beside {@link #providers}.
+         * Sets the API key issued by the pool's operator. Default: none, for pools that allow
+         * anonymous access. Ignored if {@link #providers} is set.
          */
         public Builder key(String value) {
             key = value;
             return this;
         }
 
-        /** Whom to ask, in order; the client closes them. Default: the pool alone. */
+        /**
+         * Adds providers in order of preference; the client closes them. Default: only the pool.
+         */
         public Builder providers(Provider... values) {
             providers.addAll(Arrays.asList(values));
             return this;
         }
 
         /**
-         * How to choose. Default: {@link Policy#FALLBACK}, but {@link Policy#ONCE} for a pool
-         * alone.
+         * Sets the retry and failover policy. Default: {@link Policy#FALLBACK}, or {@link
+         * Policy#ONCE} if {@link #providers} is not set.
          */
         public Builder policy(Policy value) {
             policy = Optional.of(value);
             return this;
         }
 
-        /** Who is told what the client does. Default: nobody. */
+        /** Sets the listener for client events. Default: none. */
         public Builder listener(ClientListener value) {
             listener = value;
             return this;
@@ -243,9 +246,10 @@ public final class InferenceClient implements AutoCloseable {
         }
 
         /**
-         * The client.
+         * Builds the client.
          *
-         * @throws IllegalArgumentException if two providers have one name, or the key cannot be one
+         * @throws IllegalArgumentException if two providers have the same name or the key has
+         *     invalid characters
          */
         public InferenceClient build() {
             if (providers.isEmpty()) {

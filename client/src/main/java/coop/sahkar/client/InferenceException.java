@@ -8,9 +8,9 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Why a request got no complete answer. The message is a sentence or two for a person: what went
- * wrong, where, and what to do next. Catch a nested class to tell the cases apart, or switch over
- * {@link #kind()}.
+ * Thrown when a request does not complete. The message is meant for users: it says what failed,
+ * where, and what to do next. Catch a nested class to distinguish the causes, or switch over {@link
+ * #kind()}.
  */
 public abstract sealed class InferenceException extends RuntimeException {
     private static final long serialVersionUID = 1;
@@ -24,37 +24,40 @@ public abstract sealed class InferenceException extends RuntimeException {
         this.tried = List.copyOf(tried);
     }
 
-    /** The pool's name for the failure; empty when nobody could be reached. */
+    /** Returns the pool's error kind; empty if no provider could be reached. */
     public Optional<Problem.Kind> kind() {
         return failure.problem();
     }
 
-    /** Why the last provider did not answer. */
+    /** Returns the kind of the last provider's failure. */
     public FailureKind failureKind() {
         return failure.kind();
     }
 
-    /** Everybody who was asked in vain, in order; the last is the one this exception is about. */
+    /** Returns all failed attempts in order; this exception describes the last one. */
     public List<Tried> tried() {
         return tried;
     }
 
-    /** The request field at fault, for example {@code messages[0].role}; empty when none is. */
+    /**
+     * Returns the invalid request field, for example {@code messages[0].role}; empty if there is
+     * none.
+     */
     public String field() {
         return failure.field();
     }
 
-    /** How long to wait before another try can help, when that is known. */
+    /** Returns how long to wait before retrying, if known. */
     public Optional<Duration> retryAfter() {
         return failure.retryAfter();
     }
 
-    /** Whether the same request may pass later. */
+    /** Returns whether the same request may succeed later. */
     public boolean retryable() {
         return failure.problem().map(Problem.Kind::retryable).orElse(true);
     }
 
-    /** The exception for a failure at one provider, asked alone. */
+    /** Creates the exception for a failure of a single provider, with no attempt history. */
     public static InferenceException of(Failure failure) {
         return of(failure, List.of());
     }
@@ -77,7 +80,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         };
     }
 
-    /** The request is wrong; {@link #field()} says where. The same request fails again. */
+    /** The request is invalid and retrying does not help; {@link #field()} names the field. */
     public static final class InvalidRequest extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -86,7 +89,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** Prompt and answer do not fit the model's context. */
+    /** The prompt and completion do not fit in the model's context. */
     public static final class ContextLengthExceeded extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -95,7 +98,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** Nobody who was asked has such a model. */
+    /** None of the providers tried has the model. */
     public static final class ModelNotFound extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -104,7 +107,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** No worker holds some blocks of the model. */
+    /** Some layers of the model are not held by any worker. */
     public static final class ModelIncomplete extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -113,7 +116,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** There is no room now; {@link #retryAfter()} says when another try can help. */
+    /** The provider is at capacity or rate-limited; {@link #retryAfter()} says when to retry. */
     public static final class Overloaded extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -122,7 +125,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** Whoever answered was lost or fell silent: a worker, the coordinator, another provider. */
+    /** A worker, the coordinator or another provider disconnected or timed out. */
     public static final class Lost extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -131,7 +134,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** The caller cancelled. */
+    /** The caller cancelled the request. */
     public static final class Cancelled extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -140,7 +143,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** The caller's timeout passed. */
+    /** The caller's timeout expired. */
     public static final class DeadlineExceeded extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -149,7 +152,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** The pool, or the provider, does not let the caller do this. */
+    /** The pool or provider denied access. */
     public static final class Unauthorized extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -158,7 +161,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** The pool or provider is at fault, or speaks another version of the protocol. */
+    /** The pool or provider had an internal error, or uses an incompatible protocol version. */
     public static final class PoolFault extends InferenceException {
         private static final long serialVersionUID = 1;
 
@@ -167,7 +170,7 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** None of the coordinators, or no provider, could be reached; nothing was asked. */
+    /** No coordinator or provider could be reached; the request was not sent. */
     public static final class Unreachable extends InferenceException {
         private static final long serialVersionUID = 1;
 

@@ -3,13 +3,14 @@ package coop.sahkar.client;
 import java.util.List;
 
 /**
- * What to ask of a model.
+ * An inference request.
  *
- * @param model a model's id, or a name or alias that providers know; empty: each provider's first
- * @param input what to go on from
- * @param options how to answer
- * @param tools what the model may ask to be called
- * @param format the form the answer must have
+ * @param model a model id, or a name or alias that providers know; empty selects each provider's
+ *     first model
+ * @param input the conversation or raw prompt
+ * @param options sampling and length options
+ * @param tools the tools that the model may call
+ * @param format the required response format
  */
 public record InferenceRequest(
         String model,
@@ -21,12 +22,12 @@ public record InferenceRequest(
         tools = List.copyOf(tools);
     }
 
-    /** A request for text. */
+    /** Creates a request for plain text, without tools. */
     public InferenceRequest(String model, Input input, GenerationOptions options) {
         this(model, input, options, List.of(), new AnswerFormat.Text());
     }
 
-    /** What a model goes on from. */
+    /** The model's input: a conversation or a raw prompt. */
     public sealed interface Input {
         /**
          * A conversation, rendered with the model's own chat template.
@@ -40,41 +41,41 @@ public record InferenceRequest(
         }
 
         /**
-         * Plain text, continued as it stands.
+         * A raw prompt, completed without a chat template.
          *
-         * @param text the beginning
+         * @param text the text to complete
          */
         record Prompt(String text) implements Input {}
     }
 
-    /** A conversation with default options. */
+    /** Creates a chat request with default options. */
     public static InferenceRequest chat(String model, List<ChatMessage> messages) {
         return new InferenceRequest(
                 model, new Input.Conversation(messages), GenerationOptions.DEFAULT);
     }
 
-    /** One question with default options. */
+    /** Creates a chat request with a single user message and default options. */
     public static InferenceRequest ask(String model, String question) {
         return chat(model, List.of(ChatMessage.user(question)));
     }
 
-    /** Plain text to go on from, with default options. */
+    /** Creates a raw completion request with default options. */
     public static InferenceRequest prompt(String model, String text) {
         return new InferenceRequest(model, new Input.Prompt(text), GenerationOptions.DEFAULT);
     }
 
-    /** The same with other options. */
-    public InferenceRequest with(GenerationOptions changed) {
-        return new InferenceRequest(model, input, changed, tools, format);
+    /** Returns a copy with the given options. */
+    public InferenceRequest with(GenerationOptions newOptions) {
+        return new InferenceRequest(model, input, newOptions, tools, format);
     }
 
-    /** The same with tools. */
-    public InferenceRequest with(List<Tool> offered) {
-        return new InferenceRequest(model, input, options, offered, format);
+    /** Returns a copy with the given tools. */
+    public InferenceRequest with(List<Tool> newTools) {
+        return new InferenceRequest(model, input, options, newTools, format);
     }
 
-    /** The same with an answer of this form. */
-    public InferenceRequest with(AnswerFormat wanted) {
-        return new InferenceRequest(model, input, options, tools, wanted);
+    /** Returns a copy with the given response format. */
+    public InferenceRequest with(AnswerFormat newFormat) {
+        return new InferenceRequest(model, input, options, tools, newFormat);
     }
 }

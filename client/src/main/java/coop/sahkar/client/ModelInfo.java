@@ -6,22 +6,21 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * A model of the pool.
+ * A model published to the pool.
  *
  * @param id {@code name@digest}
- * @param name the part before the {@code @}
- * @param architecture GGUF's name of it, for example {@code llama}
- * @param quantization what people call it, for example {@code Q4_K_M}
- * @param fileBytes bytes of the published file
- * @param blockCount transformer layers
- * @param contextLength longest context, in positions
- * @param ready whether a chain of workers serves it now
- * @param missing blocks that no worker serves now
- * @param explanation what keeps it from being ready and what would help; empty when ready
+ * @param name the part of the id before the {@code @}
+ * @param architecture the GGUF architecture, for example {@code llama}
+ * @param quantization the quantization type, for example {@code Q4_K_M}
+ * @param fileBytes the size of the published file
+ * @param blockCount the number of transformer layers
+ * @param contextLength the maximum context length, in tokens
+ * @param ready whether workers currently serve all of its layers
+ * @param missing the layer ranges that no worker currently serves
+ * @param explanation why the model is not ready and what would help; empty if it is ready
  * @param publishedAt when it was published
- * @param withdrawnAt when it takes no more requests; empty when it stays
- * @param draftModel id of the small model that guesses what this one will say, so that answers come
- *     sooner; empty when there is none
+ * @param withdrawnAt when it stops accepting requests; empty if no withdrawal is scheduled
+ * @param draftModel the id of its draft model for speculative decoding; empty if there is none
  */
 public record ModelInfo(
         String id,

@@ -1,11 +1,11 @@
 package coop.sahkar.client;
 
 /**
- * The part of an answer that one provider gave.
+ * The range of a completion's text that one provider produced.
  *
- * @param provider its name
- * @param model the model's name there
- * @param first index in the text of its first character
- * @param end index behind its last character
+ * @param provider the provider's name
+ * @param model the model's name at that provider
+ * @param first the start index in the text, inclusive
+ * @param end the end index in the text, exclusive
  */
 public record Part(String provider, String model, int first, int end) {}

@@ -1,12 +1,13 @@
 package coop.sahkar.client;
 
 /**
- * The next piece of an answer.
+ * A chunk of a streamed completion.
  *
- * @param text whole characters; empty while bytes of an unfinished character or a possible stop
- *     string are held back
- * @param position position in the session of the first token behind it; -1 where the provider does
- *     not tell
- * @param tokens how many tokens were committed with it; 0 where the provider does not tell
+ * @param text complete characters only; empty while a partial character or a possible stop sequence
+ *     is held back
+ * @param position the session position of this chunk's first token; -1 if the provider does not
+ *     report it
+ * @param tokens the number of tokens committed with this chunk; 0 if the provider does not report
+ *     it
  */
 public record TextPiece(String text, int position, int tokens) {}

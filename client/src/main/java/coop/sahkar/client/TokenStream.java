@@ -19,9 +19,9 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An answer as it comes. Pull pieces until there are none, then ask for the {@link #completion()}.
- * One thread reads; any thread may {@link #cancel()}. Closing a stream that is not at its end
- * cancels the work at the provider.
+ * A streamed completion. Pull pieces until there are none left, then call {@link #completion()}.
+ * One thread reads; any thread may {@link #cancel()}. Closing the stream before its end cancels the
+ * generation at the provider.
  */
 public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     private final InferenceRequest request;
@@ -36,9 +36,9 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     /** Ends a backoff when the stream is cancelled. */
     private final TimedQueue<Boolean> wakeUp;
 
-    private final CompletionAccumulator soFar = new CompletionAccumulator();
+    private final CompletionAccumulator accumulator = new CompletionAccumulator();
     private volatile boolean cancelled;
-    private Course course = Course.NEW;
+    private Course history = Course.NEW;
     private volatile @Nullable Attempt attempt;
     private @Nullable TextPiece next;
     private @Nullable Completion completion;
@@ -59,16 +59,16 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
                                 .timeout()
                                 .orElse(coop.sahkar.client.provider.Patience.FOREVER)
                                 .toNanos();
-        if (dispatcher.next(need, candidates, course, policy) instanceof Step.Ask first) {
-            ask(first.candidate());
+        if (dispatcher.nextStep(need, candidates, history, policy) instanceof Step.Ask first) {
+            startAttempt(first.candidate());
         }
     }
 
     /**
      * Waits for the next piece.
      *
-     * @return whether there is one; false at the end of the answer
-     * @throws InferenceException if the answer cannot be completed
+     * @return false at the end of the completion
+     * @throws InferenceException if the generation fails
      */
     @Override
     public boolean hasNext() {
@@ -88,16 +88,19 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         return piece;
     }
 
-    /** Who answers; empty until the first piece, or the end, has come. */
+    /**
+     * Returns the model and route that serve the request; empty until the first piece or the end
+     * has arrived.
+     */
     public Optional<Answering> answering() {
-        return soFar.answering();
+        return accumulator.answering();
     }
 
     /**
-     * Reads on to the end, if it is not reached yet.
+     * Reads the rest of the stream, if any.
      *
-     * @return the complete answer
-     * @throws InferenceException if it cannot be completed
+     * @return the full completion
+     * @throws InferenceException if the generation fails
      */
     public Completion completion() {
         while (completion == null) {
@@ -107,18 +110,18 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         return completion;
     }
 
-    /** The text so far, also after a failure. */
+    /** Returns the text received so far, even after a failure. */
     public String textSoFar() {
-        return soFar.text().toString();
+        return accumulator.text().toString();
     }
 
-    /** Ends the work; the reader gets {@link InferenceException.Cancelled}. */
+    /** Cancels the generation; the reading thread gets {@link InferenceException.Cancelled}. */
     public void cancel() {
         cancelled = true;
         wakeUp.offer(true);
-        Attempt running = attempt;
-        if (running != null) {
-            running.answer().cancel();
+        Attempt current = attempt;
+        if (current != null) {
+            current.response().cancel();
         }
     }
 
@@ -126,7 +129,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     public void close() {
         if (completion == null && failure == null) {
             cancel();
-            end(FailureKind.CANCELLED);
+            endAttempt(FailureKind.CANCELLED);
         }
     }
 
@@ -135,11 +138,11 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
             throw failure;
         }
         try {
-            Attempt running = attempt;
-            if (running == null) {
-                begin();
+            Attempt current = attempt;
+            if (current == null) {
+                runNextStep();
             } else {
-                on(running, running.answer().take(longest(running)));
+                onEvent(current, current.response().take(pollTimeout(current)));
             }
         } catch (InterruptedException e) {
             cancel();
@@ -148,143 +151,146 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         }
     }
 
-    private void begin() throws InterruptedException {
+    private void runNextStep() throws InterruptedException {
         if (cancelled) {
             throw fail(Failure.of(FailureKind.CANCELLED, "The generation was cancelled."));
         }
         if (timeLeft().isZero()) {
-            throw fail(tooLate());
+            throw fail(deadlineExceeded());
         }
-        Step step = dispatcher.next(need, candidates, course, policy);
+        Step step = dispatcher.nextStep(need, candidates, history, policy);
         if (step instanceof Step.Ask next) {
-            ask(next.candidate());
-        } else if (step instanceof Step.Wait rest) {
-            pause(Duration.ofMillis(rest.millis()));
+            startAttempt(next.candidate());
+        } else if (step instanceof Step.Wait waitStep) {
+            backOff(Duration.ofMillis(waitStep.millis()));
         } else {
-            throw fail(FailureSummary.failure(need, course, ((Step.GiveUp) step).skipped()));
+            throw fail(FailureSummary.failure(need, history, ((Step.GiveUp) step).skipped()));
         }
     }
 
-    private void pause(Duration delay) throws InterruptedException {
+    private void backOff(Duration delay) throws InterruptedException {
         long endNanos = time.nanoTime() + Math.min(delay.toNanos(), timeLeft().toNanos());
         dispatcher.listener().waiting(delay);
-        course = course.waited(delay.toMillis());
+        history = history.waited(delay.toMillis());
         if (wakeUp.poll(Duration.ofNanos(endNanos - time.nanoTime())) != null) {
             throw fail(Failure.of(FailureKind.CANCELLED, "The generation was cancelled."));
         }
     }
 
-    private void ask(Candidate candidate) {
-        Optional<Duration> left = request.options().timeout().map(all -> timeLeft());
-        int granted = request.options().maxTokens();
-        int most = granted == 0 ? 0 : Math.max(1, granted - soFar.tokens());
+    private void startAttempt(Candidate candidate) {
+        Optional<Duration> remaining = request.options().timeout().map(timeout -> timeLeft());
+        int requestedMax = request.options().maxTokens();
+        int maxTokens = requestedMax == 0 ? 0 : Math.max(1, requestedMax - accumulator.tokens());
         Call call =
                 new Call(
                         request,
                         candidate.offer().model(),
-                        soFar.text().toString(),
-                        most,
+                        accumulator.text().toString(),
+                        maxTokens,
                         seed,
-                        left);
+                        remaining);
         Attempt started =
                 new Attempt(
                         candidate,
                         dispatcher.provider(candidate).ask(call),
                         need,
                         dispatcher,
-                        soFar.text().length());
+                        accumulator.text().length());
         attempt = started;
         if (cancelled) {
-            started.answer().cancel();
+            started.response().cancel();
         }
     }
 
-    private void on(Attempt running, AnswerEvent event) {
+    private void onEvent(Attempt current, AnswerEvent event) {
         if (event instanceof AnswerEvent.Piece next) {
-            piece(running, next.piece());
+            onPiece(current, next.piece());
         } else if (event instanceof AnswerEvent.Started started) {
-            running.alive();
-            soFar.answering(started.answering());
+            current.onActivity();
+            accumulator.answering(started.answering());
         } else if (event instanceof AnswerEvent.Alive) {
-            running.alive();
-        } else if (event instanceof AnswerEvent.Exhausted used) {
-            dispatcher.exhausted(running.candidate(), used.rest());
-        } else if (event instanceof AnswerEvent.Finished done) {
-            completion = soFar.completed(running, done, course);
-            running.end(Optional.empty(), done.usage().orElse(running.estimate(soFar.text())));
+            current.onActivity();
+        } else if (event instanceof AnswerEvent.Exhausted exhausted) {
+            dispatcher.onExhausted(current.candidate(), exhausted.rest());
+        } else if (event instanceof AnswerEvent.Finished finished) {
+            completion = accumulator.toCompletion(current, finished, history);
+            current.end(
+                    Optional.empty(),
+                    finished.usage().orElse(current.estimateUsage(accumulator.text())));
         } else if (event instanceof AnswerEvent.Failed failed) {
-            failed(running, failed.failure());
+            onFailure(current, failed.failure());
         } else {
-            silent(running);
+            onPollTimeout(current);
         }
     }
 
-    private void piece(Attempt running, TextPiece piece) {
-        running.text();
-        soFar.add(piece);
+    private void onPiece(Attempt current, TextPiece piece) {
+        current.onText();
+        accumulator.add(piece);
         if (!piece.text().isEmpty()) {
-            course = course.withDelivery();
+            history = history.withDelivery();
         }
         next = piece;
     }
 
-    private void silent(Attempt running) {
+    private void onPollTimeout(Attempt current) {
         if (timeLeft().isZero()) {
-            running.answer().cancel();
-            end(FailureKind.DEADLINE);
-            throw fail(tooLate());
+            current.response().cancel();
+            endAttempt(FailureKind.DEADLINE);
+            throw fail(deadlineExceeded());
         }
-        if (running.patienceLeft().toNanos() <= 0) {
-            running.answer().cancel();
-            String name = running.candidate().profile().name();
-            failed(
-                    running,
+        if (current.remainingTimeout().toNanos() <= 0) {
+            current.response().cancel();
+            String name = current.candidate().profile().name();
+            onFailure(
+                    current,
                     Failure.of(
                             FailureKind.TIMEOUT,
-                            running.hasText()
+                            current.hasText()
                                     ? "%s fell silent in the middle of its answer.".formatted(name)
                                     : "%s did not begin to answer in time.".formatted(name)));
         }
     }
 
-    private void failed(Attempt running, Failure why) {
-        boolean half = running.hasText() && !why.isFinal();
-        Failure failed = half ? why.as(FailureKind.MID_STREAM) : why;
-        end(failed.kind());
+    private void onFailure(Attempt current, Failure cause) {
+        boolean midStream = current.hasText() && !cause.isFinal();
+        Failure classified = midStream ? cause.as(FailureKind.MID_STREAM) : cause;
+        endAttempt(classified.kind());
         attempt = null;
-        soFar.partEnded(running);
-        course = dispatcher.failed(running.candidate(), failed, course, policy);
-        if (why.isFinal()) {
-            throw fail(why);
+        accumulator.endPart(current);
+        history = dispatcher.onFailure(current.candidate(), classified, history, policy);
+        if (cause.isFinal()) {
+            throw fail(cause);
         }
     }
 
-    private void end(FailureKind kind) {
-        Attempt running = attempt;
-        if (running != null) {
-            running.end(Optional.of(kind), running.estimate(soFar.text()));
+    private void endAttempt(FailureKind kind) {
+        Attempt current = attempt;
+        if (current != null) {
+            current.end(Optional.of(kind), current.estimateUsage(accumulator.text()));
         }
     }
 
-    private InferenceException fail(Failure why) {
-        InferenceException made = InferenceException.of(why, CompletionAccumulator.tried(course));
-        failure = made;
-        return made;
+    private InferenceException fail(Failure cause) {
+        InferenceException exception =
+                InferenceException.of(cause, CompletionAccumulator.tried(history));
+        failure = exception;
+        return exception;
     }
 
-    private Duration longest(Attempt running) {
-        Duration patience = running.patienceLeft();
-        Duration left = timeLeft();
-        Duration less = patience.compareTo(left) < 0 ? patience : left;
-        return less.isNegative() ? Duration.ZERO : less;
+    private Duration pollTimeout(Attempt current) {
+        Duration attemptTimeout = current.remainingTimeout();
+        Duration remaining = timeLeft();
+        Duration timeout = attemptTimeout.compareTo(remaining) < 0 ? attemptTimeout : remaining;
+        return timeout.isNegative() ? Duration.ZERO : timeout;
     }
 
-    /** Zero when it is over. */
+    /** Returns the time until the deadline; zero once it has passed. */
     private Duration timeLeft() {
         return Duration.ofNanos(Math.max(0, deadlineNanos - time.nanoTime()));
     }
 
-    private static Failure tooLate() {
+    private static Failure deadlineExceeded() {
         return Failure.of(FailureKind.DEADLINE, "The time allowed for the answer has passed.");
     }
 }

@@ -1,10 +1,10 @@
 package coop.sahkar.client;
 
 /**
- * A tool the model may ask to be called.
+ * A tool that the model may call.
  *
  * @param name letters, digits, {@code _} and {@code -}
- * @param description what it does and when to use it, for the model
- * @param parameters JSON schema of its arguments, an object
+ * @param description tells the model what the tool does and when to use it
+ * @param parameters the JSON schema of the arguments object
  */
 public record Tool(String name, String description, String parameters) {}

@@ -1,17 +1,17 @@
 package coop.sahkar.client;
 
 /**
- * A tool that the model wants called.
+ * A tool call requested by the model.
  *
- * @param id names the call in the message that brings its result
- * @param name of the tool
- * @param arguments a JSON object, as the model wrote it; check it before use
- * @param signature what the provider that wrote the call wants back with it, in the conversation
- *     that goes on behind its result. Keep it with the call; it means nothing to others, who are
- *     not sent it. Empty for most
+ * @param id identifies the call in the message that carries its result
+ * @param name the tool's name
+ * @param arguments a JSON object as the model generated it; validate it before use
+ * @param signature opaque provider state, such as Gemini's thought signature, that must be sent
+ *     back with the call when the conversation continues. It is only sent to the provider that
+ *     issued it. Usually empty
  */
 public record ToolCall(String id, String name, String arguments, String signature) {
-    /** A call without a signature. */
+    /** Creates a call without a signature. */
     public ToolCall(String id, String name, String arguments) {
         this(id, name, arguments, "");
     }

@@ -3,10 +3,10 @@ package coop.sahkar.client;
 import coop.sahkar.client.provider.Failure;
 
 /**
- * A provider that was asked in vain.
+ * A failed attempt with one provider.
  *
- * @param provider its name
- * @param model the model's name there
- * @param failure why it did not answer, or not to the end
+ * @param provider the provider's name
+ * @param model the model's name at that provider
+ * @param failure why the response did not start or did not complete
  */
 public record Tried(String provider, String model, Failure failure) {}

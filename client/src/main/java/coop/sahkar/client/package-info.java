@@ -1,48 +1,48 @@
 /**
- * Asks language models: those of a Sahkar pool, and those of other services where the pool is full
- * or away. Runs on Java 17 and newer.
+ * A client for the language models of a Sahkar pool, with fallback to other services when the pool
+ * is overloaded or unreachable. Runs on Java 17 and newer.
  *
- * <h2>A first answer</h2>
+ * <h2>Getting started</h2>
  *
- * <p>Everything begins at {@link coop.sahkar.client.InferenceClient}. This asks a pool, shows the
- * text as it comes, and counts:
+ * <p>The entry point is {@link coop.sahkar.client.InferenceClient}. This example streams a
+ * completion from a pool and prints the token counts:
  *
  * {@snippet file="coop/sahkar/client/ExampleTest.java" region="example"}
  *
- * <p>{@code complete} waits for the whole answer instead; {@code publish} gives it to a reactive
- * subscriber. One client serves any number of threads; close it at the end.
+ * <p>{@code complete} waits for the full completion instead; {@code publish} delivers it to a
+ * reactive subscriber. One client serves any number of threads; close it when done.
  *
- * <h2>Others to fall back to</h2>
+ * <h2>Fallback providers</h2>
  *
- * <p>Name {@linkplain coop.sahkar.client.provider.Provider providers} in the order in which you
- * prefer them: a pool, any service that speaks {@linkplain coop.sahkar.client.http.OpenAiProvider
- * OpenAI's} or {@linkplain coop.sahkar.client.http.AnthropicProvider Anthropic's} API, or one of
- * the {@linkplain coop.sahkar.client.catalog.Catalog free services} that this library knows. The
- * first that can answer is asked; when it fails, is at its limit, or lacks what the request asks
- * for, the next is.
+ * <p>List {@linkplain coop.sahkar.client.provider.Provider providers} in order of preference: a
+ * pool, any service compatible with the {@linkplain coop.sahkar.client.http.OpenAiProvider OpenAI}
+ * or {@linkplain coop.sahkar.client.http.AnthropicProvider Anthropic} API, or one of the
+ * {@linkplain coop.sahkar.client.catalog.Catalog free services} that this library knows. The client
+ * tries the first eligible provider, and moves on if it fails, is rate-limited or lacks a feature
+ * that the request needs.
  *
  * {@snippet file="coop/sahkar/client/ExampleTest.java" region="providers"}
  *
- * <p>Services that may train on what they are sent are not asked, unless {@link
- * coop.sahkar.client.routing.Policy#allowTraining()} says so.
+ * <p>Services that may train on request data are skipped unless the policy has {@link
+ * coop.sahkar.client.routing.Policy#allowTraining()}.
  *
  * <h2>Tools</h2>
  *
- * <p>The model says which tools it wants called; you call them, and ask again with the results.
- * Keep each {@link coop.sahkar.client.ToolCall} as it came.
+ * <p>The model requests tool calls; you execute them and send a new request with the results. Pass
+ * each {@link coop.sahkar.client.ToolCall} back unchanged.
  *
  * {@snippet file="coop/sahkar/client/ExampleTest.java" region="tools"}
  *
- * <h2>When there is no answer</h2>
+ * <h2>Errors</h2>
  *
- * <p>An {@link coop.sahkar.client.InferenceException} says in a sentence what went wrong and what
- * to do next. Its nested classes tell the cases apart, {@code tried()} names everybody who was
- * asked.
+ * <p>An {@link coop.sahkar.client.InferenceException} says what failed and what to do next. Its
+ * nested classes distinguish the causes, and {@code tried()} lists all failed attempts.
  *
- * <h2>The other packages</h2>
+ * <h2>Other packages</h2>
  *
- * <p>Who is asked next is decided in {@code routing}; {@code pool} and {@code http} speak with
- * services; {@code catalog} knows free ones; a service of another kind implements {@code provider}.
+ * <p>{@code routing} selects providers; {@code pool} and {@code http} implement the protocols;
+ * {@code catalog} lists free services; {@code provider} has the interfaces for adding another kind
+ * of service.
  */
 @NullMarked
 package coop.sahkar.client;

@@ -8,15 +8,12 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 
-/**
- * Writes files that are there whole or not at all, whenever the process, the machine or the disk
- * gives out.
- */
+/** Writes files atomically, even if the process, the machine or the disk fails. */
 public final class AtomicFiles {
     private AtomicFiles() {}
 
     /**
-     * Writes a file in the place of what is there; what was there stays if that fails.
+     * Replaces a file's content; on failure the old content remains.
      *
      * @throws IOException if it cannot be written, for example on a full disk
      */
@@ -28,9 +25,9 @@ public final class AtomicFiles {
                         StandardOpenOption.CREATE,
                         StandardOpenOption.TRUNCATE_EXISTING,
                         StandardOpenOption.WRITE)) {
-            ByteBuffer left = ByteBuffer.wrap(content);
-            while (left.hasRemaining()) {
-                channel.write(left);
+            ByteBuffer buffer = ByteBuffer.wrap(content);
+            while (buffer.hasRemaining()) {
+                channel.write(buffer);
             }
             channel.force(true);
         } catch (IOException e) {

@@ -9,77 +9,86 @@ import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Makes a backup when it is time, and hands it to a command of the operator's, if there is one. */
+/**
+ * Creates a backup when one is due and passes it to the operator's backup command, if configured.
+ */
 public final class BackupLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(BackupLoop.class);
-    private static final int LOOK_MINUTES = 10;
-    private static final int COMMAND_MINUTES = 60;
-    private static final String VARIABLE = "SAHKAR_BACKUP";
+    private static final int POLL_MINUTES = 10;
+    private static final int COMMAND_TIMEOUT_MINUTES = 60;
+    private static final String FILE_ENV_VARIABLE = "SAHKAR_BACKUP";
 
     private final BackupStore backups;
     private final String command;
     private final Supplier<byte[]> content;
     private final Time time;
-    private final ScheduledExecutorService thread;
-    private String lastFault = "";
+    private final ScheduledExecutorService scheduler;
+    private String lastError = "";
 
     /**
-     * @param command a line for the shell, which finds the file's name in {@code SAHKAR_BACKUP};
-     *     empty for none
-     * @param content what the coordinators share, as a file
+     * Creates the loop without starting it.
+     *
+     * @param command a shell command, which finds the backup's path in {@code SAHKAR_BACKUP}; empty
+     *     for none
+     * @param content supplies the serialized replicated state
      */
     public BackupLoop(BackupStore backups, String command, Supplier<byte[]> content, Time time) {
         this.backups = backups;
         this.command = command;
         this.content = content;
         this.time = time;
-        this.thread = time.newScheduler("sahkar-backup");
+        this.scheduler = time.newScheduler("sahkar-backup");
     }
 
-    /** Begins; the first look is after a minute, when there is something to keep. */
+    /**
+     * Starts the loop. The first check is delayed by a minute, so that there is state to back up.
+     */
     public BackupLoop start() {
-        var _ = thread.scheduleWithFixedDelay(this::look, 1, LOOK_MINUTES, TimeUnit.MINUTES);
+        var _ = scheduler.scheduleWithFixedDelay(this::tick, 1, POLL_MINUTES, TimeUnit.MINUTES);
         return this;
     }
 
-    /** Makes one if it is time. What fails is said once, and tried again. */
-    void look() {
-        String fault = "";
+    /**
+     * Creates a backup if one is due. A failed write is retried on the next tick; a repeated error
+     * is logged once.
+     */
+    void tick() {
+        String error = "";
         try {
             long now = time.unixMillis();
-            if (backups.due(now)) {
-                Path file = backups.keep(content.get(), now);
+            if (backups.isDue(now)) {
+                Path file = backups.save(content.get(), now);
                 LOG.info("a backup is in {}", file);
-                fault = handOver(file);
+                error = runCommand(file);
             }
         } catch (IOException e) {
-            fault =
+            error =
                     "no backup can be made (%s); it is tried again every %d minutes"
-                            .formatted(e, LOOK_MINUTES);
+                            .formatted(e, POLL_MINUTES);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } catch (RuntimeException e) {
             LOG.error("making a backup failed and will be tried again", e);
         }
-        if (!fault.isEmpty() && !fault.equals(lastFault)) {
-            LOG.warn("{}", fault);
+        if (!error.isEmpty() && !error.equals(lastError)) {
+            LOG.warn("{}", error);
         }
-        lastFault = fault;
+        lastError = error;
     }
 
-    /** What went wrong with it, in a sentence; empty if nothing did. */
-    private String handOver(Path file) throws IOException, InterruptedException {
+    /** Runs the backup command and returns an error message; empty on success. */
+    private String runCommand(Path file) throws IOException, InterruptedException {
         if (command.isEmpty()) {
             return "";
         }
         ProcessBuilder shell = new ProcessBuilder("/bin/sh", "-c", command).inheritIO();
-        shell.environment().put(VARIABLE, file.toString());
+        shell.environment().put(FILE_ENV_VARIABLE, file.toString());
         shell.redirectInput(ProcessBuilder.Redirect.from(file.toFile()));
         Process process = shell.start();
         try {
-            if (!process.waitFor(COMMAND_MINUTES, TimeUnit.MINUTES)) {
+            if (!process.waitFor(COMMAND_TIMEOUT_MINUTES, TimeUnit.MINUTES)) {
                 return "the backup command has not ended after %d minutes and is stopped: %s"
-                        .formatted(COMMAND_MINUTES, command);
+                        .formatted(COMMAND_TIMEOUT_MINUTES, command);
             }
         } finally {
             process.destroy();
@@ -92,6 +101,6 @@ public final class BackupLoop implements AutoCloseable {
 
     @Override
     public void close() {
-        thread.shutdownNow();
+        scheduler.shutdownNow();
     }
 }

@@ -22,47 +22,47 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /**
- * Makes a coordinator's data directory from a backup: the first of a pool that has all that the old
- * one had but its coordinators. The directory appears whole or not at all.
+ * Creates a coordinator's data directory from a backup. That coordinator founds a pool with all of
+ * the old pool's state except its coordinators. The directory is created atomically.
  */
 public final class BackupRestorer {
-    private static final int START_MILLIS = 30_000;
+    private static final int START_TIMEOUT_MILLIS = 30_000;
 
     private BackupRestorer() {}
 
     /**
-     * Restores.
+     * Restores a backup.
      *
-     * @param target where the data directory is to be; absent or empty
-     * @param id what the coordinator is to be called
-     * @param backup the file that was made of the old pool
-     * @throws CoordinatorException in a sentence, when it cannot
+     * @param target the data directory to create; must be absent or empty
+     * @param id the new coordinator's id
+     * @param backup the content of the old pool's backup file
+     * @throws CoordinatorException with a user-facing message, if the restore fails
      */
-    public static void into(Path target, String id, byte[] backup, Time time) {
+    public static void restore(Path target, String id, byte[] backup, Time time) {
         RaftNodeResolver.checkId(id);
-        Path making = target.resolveSibling(target.getFileName() + ".restoring");
+        Path staging = target.resolveSibling(target.getFileName() + ".restoring");
         try {
-            PoolState state = alone(PoolBackup.read(backup));
-            refuseUsed(target);
-            delete(making);
-            makeOrNothing(making, id, state, time);
+            PoolState state = withoutCoordinators(PoolBackup.read(backup));
+            requireEmpty(target);
+            deleteRecursively(staging);
+            populateOrCleanUp(staging, id, state, time);
             Files.deleteIfExists(target);
-            Files.move(making, target, StandardCopyOption.ATOMIC_MOVE);
+            Files.move(staging, target, StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException e) {
             throw new CoordinatorException(
                     "the pool cannot be restored to %s: %s".formatted(target, e), e);
         } catch (LogBrokenException e) {
             throw new CoordinatorException(
                     "the pool cannot be restored to %s, where nothing can be written (%s): make room on its disk and restore it again"
-                            .formatted(target, rootOf(e)),
+                            .formatted(target, rootCauseMessage(e)),
                     e);
         } catch (LogFormatException | LogUnavailableException e) {
             throw new CoordinatorException(String.valueOf(e.getMessage()), e);
         }
     }
 
-    /** The old coordinators are not those of the new pool. */
-    private static PoolState alone(PoolState old) {
+    /** Removes the old coordinators, which are not members of the new pool. */
+    private static PoolState withoutCoordinators(PoolState old) {
         return new PoolState(
                 old.policy(),
                 old.workers(),
@@ -77,7 +77,7 @@ public final class BackupRestorer {
                 old.recent());
     }
 
-    private static void refuseUsed(Path target) throws IOException {
+    private static void requireEmpty(Path target) throws IOException {
         if (!Files.exists(target)) {
             return;
         }
@@ -89,7 +89,7 @@ public final class BackupRestorer {
         }
     }
 
-    private static String rootOf(Throwable failure) {
+    private static String rootCauseMessage(Throwable failure) {
         Throwable root = failure;
         while (root.getCause() != null) {
             root = root.getCause();
@@ -97,25 +97,26 @@ public final class BackupRestorer {
         return String.valueOf(root.getMessage());
     }
 
-    /** On a full disk what was begun is not left lying. */
-    private static void makeOrNothing(Path making, String id, PoolState state, Time time)
+    /** Deletes the staging directory on failure, for example on a full disk. */
+    private static void populateOrCleanUp(Path staging, String id, PoolState state, Time time)
             throws IOException {
         try {
-            make(making, id, state, time);
+            populate(staging, id, state, time);
         } catch (IOException | CoordinatorException | LogUnavailableException e) {
             try {
-                delete(making);
-            } catch (IOException left) {
-                e.addSuppressed(left);
+                deleteRecursively(staging);
+            } catch (IOException cleanupFailure) {
+                e.addSuppressed(cleanupFailure);
             }
             throw e;
         }
     }
 
-    private static void make(Path making, String id, PoolState state, Time time)
+    private static void populate(Path staging, String id, PoolState state, Time time)
             throws IOException {
         SecureRandom random = new SecureRandom();
-        try (DataDirectory directory = DataDirectory.open(making, id, () -> Identity.founder(id))) {
+        try (DataDirectory directory =
+                DataDirectory.open(staging, id, () -> Identity.founder(id))) {
             RaftNode.Address self =
                     new RaftNode.Address(id, "127.0.0.1", RaftNodeResolver.freePort());
             RaftNode node = new RaftNode(directory.identity().groupId(), self, List.of(self), true);
@@ -124,20 +125,20 @@ public final class BackupRestorer {
                     directory.log(),
                     () -> new CommandId(random.nextLong(), random.nextLong()),
                     state,
-                    START_MILLIS,
+                    START_TIMEOUT_MILLIS,
                     time);
             new LastKnownMembership(self.endpoint(), true)
-                    .write(making); // it comes back where it was
+                    .write(staging); // lets the coordinator restart on the same address
         }
     }
 
-    private static void delete(Path folder) throws IOException {
-        if (!Files.exists(folder)) {
+    private static void deleteRecursively(Path directory) throws IOException {
+        if (!Files.exists(directory)) {
             return;
         }
-        try (Stream<Path> all = Files.walk(folder)) {
-            for (Path one : all.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(one);
+        try (Stream<Path> paths = Files.walk(directory)) {
+            for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+                Files.delete(path);
             }
         }
     }

@@ -13,69 +13,75 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
- * Copies of what the coordinators share in a folder, one a day, of which the last seven stay. Other
- * files there are left alone.
+ * A directory of daily backups of the replicated state; the last seven are retained. Other files in
+ * it are left alone.
  */
 public final class BackupStore {
-    /** So often one is made. */
-    public static final long EVERY_MILLIS = TimeUnit.DAYS.toMillis(1);
+    public static final long INTERVAL_MILLIS = TimeUnit.DAYS.toMillis(1);
 
-    static final int KEPT = 7;
+    static final int MAX_BACKUPS = 7;
 
-    private static final String BEGIN = "pool-";
-    private static final String END = ".backup";
-    private static final DateTimeFormatter TIME =
+    private static final String FILE_PREFIX = "pool-";
+    private static final String FILE_SUFFIX = ".backup";
+    private static final DateTimeFormatter TIMESTAMP_FORMAT =
             DateTimeFormatter.ofPattern("yyyyMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
-    private final Path folder;
+    private final Path directory;
 
-    /** Those in a folder, which is made with the first. */
-    public BackupStore(Path folder) {
-        this.folder = folder;
+    /** Creates the store; the directory is created with the first backup. */
+    public BackupStore(Path directory) {
+        this.directory = directory;
     }
 
-    /** When the newest was made, in Unix time; empty if there is none. */
+    /** Returns the creation time of the newest backup; empty if there is none. */
     public Optional<Instant> newest() throws IOException {
-        List<Path> all = all();
-        return all.isEmpty() ? Optional.empty() : made(all.getLast());
+        List<Path> backups = list();
+        return backups.isEmpty() ? Optional.empty() : createdAt(backups.getLast());
     }
 
-    /** Whether it is time for the next. One from the future, before a clock was set, counts not. */
-    boolean due(long nowMillis) throws IOException {
+    /**
+     * Returns whether a backup is due. A backup dated in the future, from before a clock
+     * correction, does not count.
+     */
+    boolean isDue(long nowMillis) throws IOException {
         long newest = newest().map(Instant::toEpochMilli).orElse(Long.MIN_VALUE);
-        return newest > nowMillis || nowMillis - EVERY_MILLIS >= newest;
+        return newest > nowMillis || nowMillis - INTERVAL_MILLIS >= newest;
     }
 
-    /** Keeps one more, and then as many as are kept. */
-    Path keep(byte[] content, long nowMillis) throws IOException {
-        Files.createDirectories(folder);
-        Path file = folder.resolve(BEGIN + TIME.format(Instant.ofEpochMilli(nowMillis)) + END);
+    /** Writes a backup and deletes the oldest ones beyond the retention limit. */
+    Path save(byte[] content, long nowMillis) throws IOException {
+        Files.createDirectories(directory);
+        Path file =
+                directory.resolve(
+                        FILE_PREFIX
+                                + TIMESTAMP_FORMAT.format(Instant.ofEpochMilli(nowMillis))
+                                + FILE_SUFFIX);
         AtomicFiles.write(file, content);
-        List<Path> all = all().stream().filter(one -> !one.equals(file)).toList();
-        for (Path old : all.subList(0, Math.max(0, all.size() - KEPT + 1))) {
+        List<Path> backups = list().stream().filter(other -> !other.equals(file)).toList();
+        for (Path old : backups.subList(0, Math.max(0, backups.size() - MAX_BACKUPS + 1))) {
             Files.deleteIfExists(old);
         }
         return file;
     }
 
-    /** By age, the oldest first. */
-    private List<Path> all() throws IOException {
-        if (!Files.isDirectory(folder)) {
+    /** Lists the backups, oldest first. */
+    private List<Path> list() throws IOException {
+        if (!Files.isDirectory(directory)) {
             return List.of();
         }
-        try (Stream<Path> files = Files.list(folder)) {
-            return files.filter(file -> made(file).isPresent()).sorted().toList();
+        try (Stream<Path> files = Files.list(directory)) {
+            return files.filter(file -> createdAt(file).isPresent()).sorted().toList();
         }
     }
 
-    private static Optional<Instant> made(Path file) {
+    private static Optional<Instant> createdAt(Path file) {
         String name = file.getFileName().toString();
-        if (!name.startsWith(BEGIN) || !name.endsWith(END)) {
+        if (!name.startsWith(FILE_PREFIX) || !name.endsWith(FILE_SUFFIX)) {
             return Optional.empty();
         }
-        String time = name.substring(BEGIN.length(), name.length() - END.length());
+        String time = name.substring(FILE_PREFIX.length(), name.length() - FILE_SUFFIX.length());
         try {
-            return Optional.of(Instant.from(TIME.parse(time)));
+            return Optional.of(Instant.from(TIMESTAMP_FORMAT.parse(time)));
         } catch (DateTimeException e) {
             return Optional.empty();
         }

@@ -68,9 +68,9 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One coordinator without its gateway: the replicated log, who is here, the placement loop, the
- * route desk and the services that the gateway mounts on its port. This is where clocks and
- * randomness come in.
+ * A coordinator without its gateway: the replicated log, worker liveness, the placement loop,
+ * routing, and the gRPC services that the gateway mounts on its port. Clocks and randomness are
+ * injected from here.
  */
 public final class Coordinator implements AutoCloseable {
     private final String id;
@@ -81,11 +81,11 @@ public final class Coordinator implements AutoCloseable {
     private final RouteSelector routes;
     private final RepairLog repairLog;
     private final PoolRouteRepairer repairs;
-    private final RoutesService repairing;
+    private final RoutesService routesService;
     private final AuditLoop audits;
     private final ModelFaults modelFaults;
-    private final PoolStatusView look;
-    private final WorkerControlService workers;
+    private final PoolStatusView statusView;
+    private final WorkerControlService workerControl;
     private final ModelsService models;
     private final WithdrawalLoop withdrawals;
     private final VoteLoop votes;
@@ -94,20 +94,20 @@ public final class Coordinator implements AutoCloseable {
     private final CoordinatorIdentity identity;
     private final MembershipService members;
     private final LimitsManager limits;
-    private final AccessControl gate;
-    private final LedgerComponents books;
+    private final AccessControl accessControl;
+    private final LedgerComponents ledger;
     private final ClusterService cluster;
-    private final ClusterMonitor watch;
+    private final ClusterMonitor clusterMonitor;
     private final String ticketKeyId;
     private final TicketVerifier tickets;
-    private final TicketSealer seal;
-    private final Liveness attendance;
+    private final TicketSealer sealer;
+    private final Liveness liveness;
     private final GatewayAddresses gateways;
-    private final LeaderTransferMonitor lead;
+    private final LeaderTransferMonitor leaderMonitor;
 
-    /** Whether a coordinator runs with a data directory already. */
-    public static boolean runsIn(Path dataDirectory) {
-        return DataDirectory.inUse(dataDirectory);
+    /** Returns whether a running coordinator holds the data directory. */
+    public static boolean isRunningIn(Path dataDirectory) {
+        return DataDirectory.isInUse(dataDirectory);
     }
 
     private Coordinator(
@@ -123,62 +123,66 @@ public final class Coordinator implements AutoCloseable {
         PoolClock clock = PoolClock.from(time);
         LongSupplier unixMillis = clock::earliestUnixMillis;
         LeaseTable leases = new LeaseTable(time.monotonicMillis(), time.timeoutFactor());
-        this.attendance = new Liveness(log, leases, time::monotonicMillis);
+        this.liveness = new Liveness(log, leases, time::monotonicMillis);
         LatencyTable latencies = new LatencyTable();
         RecentLosses losses = new RecentLosses();
         this.id = options.id();
         this.directory = directory;
         this.identity = identity;
         this.log = log;
-        this.placement = new PlacementLoop(log, attendance, new SourceMonitor(log, time), time);
+        this.placement = new PlacementLoop(log, liveness, new SourceMonitor(log, time), time);
         this.routes =
-                desk(log, attendance, latencies, losses, placement::reason, signer, random, clock);
-        RelayTokens tokens = new RelayTokens(HmacSecret.draw(random));
-        this.relay = relay(options, leases, log, time);
-        this.relayService = new RelayService(relay, tokens, attendance, log, unixMillis);
+                createRouter(
+                        log, liveness, latencies, losses, placement::reason, signer, random, clock);
+        RelayTokens tokens = new RelayTokens(HmacSecret.generate(random));
+        this.relay = createRelay(options, leases, log, time);
+        this.relayService = new RelayService(relay, tokens, liveness, log, unixMillis);
         this.tickets = new TicketVerifier(log, unixMillis);
-        this.seal = signer;
+        this.sealer = signer;
         this.repairLog = new RepairLog(time::monotonicMillis);
         this.repairs = repairs(log, latencies, losses, signer, clock);
-        this.repairing = new RoutesService(tickets, repairs, repairLog);
-        this.audits = new AuditLoop(log, attendance, unixMillis, time);
+        this.routesService = new RoutesService(tickets, repairs, repairLog);
+        this.audits = new AuditLoop(log, liveness, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
-        this.look = look(log, attendance, latencies, repairLog, placement::reason, relay);
+        this.statusView =
+                createStatusView(log, liveness, latencies, repairLog, placement::reason, relay);
         this.gateways = new GatewayAddresses(id, options.advertised(), log);
         this.members = new MembershipService(identity, log, gateways, unixMillis, random, time);
-        this.workers =
+        this.workerControl =
                 new WorkerControlService(
                         id,
                         gateways,
                         log,
-                        attendance,
+                        liveness,
                         latencies,
                         unixMillis,
                         tokens,
                         identity.transport(),
                         model -> placement.shortfall(model).isEmpty(),
                         time);
-        this.models = new ModelsService(log, look, unixMillis);
-        this.withdrawals = new WithdrawalLoop(log, attendance, unixMillis, time);
+        this.models = new ModelsService(log, statusView, unixMillis);
+        this.withdrawals = new WithdrawalLoop(log, liveness, unixMillis, time);
         this.votes = new VoteLoop(log, unixMillis, time);
         this.cluster = new ClusterService(id, log, leases::attached);
-        this.lead =
+        this.leaderMonitor =
                 new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();
-        this.watch =
+        this.clusterMonitor =
                 new ClusterMonitor(
                         id,
                         log,
-                        alone -> StartupSteps.remember(directory.path(), raft(log), alone),
+                        alone ->
+                                StartupSteps.saveMembership(
+                                        directory.path(), raftEndpoint(log), alone),
                         time);
-        this.limits = limits(log, signer, identity.transport(), gateways, unixMillis, time);
-        this.gate = limits.gate(hostKeyHash, random);
-        this.books = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);
+        this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
+        this.accessControl = limits.createAccessControl(hostKeyHash, random);
+        this.ledger = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);
     }
 
-    private static PoolRouteSelector desk(
+    private static PoolRouteSelector createRouter(
             RatisLog log,
-            Liveness workersHere,
+            Liveness liveness,
             LatencyTable latencies,
             RecentLosses losses,
             Function<String, String> shortfalls,
@@ -187,7 +191,7 @@ public final class Coordinator implements AutoCloseable {
             PoolClock clock) {
         return new PoolRouteSelector(
                 log,
-                workersHere,
+                liveness,
                 latencies,
                 losses,
                 shortfalls,
@@ -204,7 +208,7 @@ public final class Coordinator implements AutoCloseable {
             PoolClock clock) {
         return new PoolRouteRepairer(
                 pool,
-                attendance,
+                liveness,
                 latencies,
                 losses,
                 placement::shortfall,
@@ -212,28 +216,28 @@ public final class Coordinator implements AutoCloseable {
                 clock::latestUnixMillis);
     }
 
-    private PoolStatusView look(
-            RatisLog its,
-            Liveness workersHere,
+    private PoolStatusView createStatusView(
+            RatisLog raftLog,
+            Liveness liveness,
             LatencyTable latencies,
-            RepairLog mending,
+            RepairLog repairs,
             Function<String, String> shortfalls,
             RelayManager relays) {
         return new PoolStatusView(
                 id,
-                software(),
-                its,
-                workersHere,
+                softwareVersion(),
+                raftLog,
+                liveness,
                 latencies,
-                mending,
+                repairs,
                 audits.counts(),
                 modelFaults,
                 shortfalls,
-                relays::bytes);
+                relays::relayedBytes);
     }
 
-    /** The first gateway is this one's own; the others are asked. */
-    private static LimitsManager limits(
+    /** Skips the first gateway, which is this coordinator's own; only the others are queried. */
+    private static LimitsManager createLimits(
             RatisLog log,
             TicketSigner signer,
             Transport transport,
@@ -249,7 +253,7 @@ public final class Coordinator implements AutoCloseable {
                 time);
     }
 
-    private static RelayManager relay(
+    private static RelayManager createRelay(
             CoordinatorOptions options, LeaseTable leases, RatisLog log, Time time) {
         return new RelayManager(
                 options.advertised().stream().findFirst().orElse(""),
@@ -258,8 +262,8 @@ public final class Coordinator implements AutoCloseable {
                 time);
     }
 
-    private String raft(RatisLog its) {
-        return its.members().view().members().stream()
+    private String raftEndpoint(RatisLog raftLog) {
+        return raftLog.members().view().members().stream()
                 .filter(member -> member.id().equals(id))
                 .map(RaftMembers.Member::raft)
                 .findFirst()
@@ -269,7 +273,7 @@ public final class Coordinator implements AutoCloseable {
     /**
      * Starts a coordinator and waits until its log is ready.
      *
-     * @throws CoordinatorException in a sentence, when it cannot
+     * @throws CoordinatorException with a user-facing message, if it cannot start
      */
     public static Coordinator start(CoordinatorOptions options, Time time) {
         SecureRandom random = new SecureRandom();
@@ -280,22 +284,22 @@ public final class Coordinator implements AutoCloseable {
                 DataDirectory.open(
                         options.dataDirectory(),
                         options.id(),
-                        () -> StartupSteps.newcomer(options, identity.transport(), time));
+                        () -> StartupSteps.newIdentity(options, identity.transport(), time));
         RatisLog log = null;
         try {
             TicketSigner signer = TicketSigner.open(directory.ticketKey());
-            RaftNode place = RaftNodeResolver.of(options, directory);
+            RaftNode raftNode = RaftNodeResolver.resolve(options, directory);
             log =
                     RatisLog.open(
-                            place,
+                            raftNode,
                             directory.log(),
                             () -> new CommandId(random.nextLong(), random.nextLong()),
                             identity.transport(),
                             time);
-            StartupSteps.join(options, identity.transport(), directory, place, log, time);
+            StartupSteps.join(options, identity.transport(), directory, raftNode, log, time);
             StartupSteps.catchUp(options, identity.transport(), directory, log, time);
             identity.attach(log);
-            StartupSteps.announce(log, signer.publicKey(), options.policy());
+            StartupSteps.publishKeyAndPolicy(log, signer.publicKey(), options.policy());
             Coordinator coordinator =
                     new Coordinator(
                             options,
@@ -303,15 +307,15 @@ public final class Coordinator implements AutoCloseable {
                             log,
                             signer,
                             identity,
-                            StartupSteps.hostKey(options, random),
+                            StartupSteps.createHostKey(options, random),
                             random,
                             time);
-            identity.keepFresh(coordinator.gateways);
+            identity.startRenewal(coordinator.gateways);
             coordinator.placement.start();
             coordinator.limits.start();
-            coordinator.books.loop().start();
-            coordinator.watch.start();
-            coordinator.lead.start();
+            coordinator.ledger.loop().start();
+            coordinator.clusterMonitor.start();
+            coordinator.leaderMonitor.start();
             coordinator.withdrawals.start();
             coordinator.votes.start();
             return coordinator;
@@ -320,14 +324,14 @@ public final class Coordinator implements AutoCloseable {
                 log.close();
             }
             directory.close();
-            throw e instanceof CoordinatorException known
-                    ? known
+            throw e instanceof CoordinatorException coordinatorFailure
+                    ? coordinatorFailure
                     : new CoordinatorException(String.valueOf(e.getMessage()), e);
         }
     }
 
     /**
-     * Says to the pool where workers, clients and the other coordinators reach this one.
+     * Announces the address at which workers, clients and other coordinators reach this one.
      *
      * @param gateway {@code host:port}
      */
@@ -336,37 +340,41 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /**
-     * The same.
+     * Announces this coordinator's address.
      *
-     * @param asked whether this very address is wanted, also if only this machine can reach it
-     *     while others know a better one
+     * @param explicit whether to use exactly this address, even if it is only reachable locally and
+     *     the pool knows a better one
      */
-    public void announce(String gateway, boolean asked) {
-        gateways.announced(gateway);
-        watch.announce(new CoordinatorRecord(id, gateway, FeatureLevel.KNOWN, ticketKeyId), asked);
+    public void announce(String gateway, boolean explicit) {
+        gateways.setBoundAddress(gateway);
+        clusterMonitor.announce(
+                new CoordinatorRecord(id, gateway, FeatureLevel.SUPPORTED, ticketKeyId), explicit);
     }
 
-    /** Done, with a sentence, when this coordinator is a member of the pool no more. */
+    /**
+     * Returns a future that completes with a message when this coordinator is removed from the
+     * pool.
+     */
     public CompletableFuture<String> removed() {
-        return watch.removed();
+        return clusterMonitor.removed();
     }
 
-    private static String software() {
+    private static String softwareVersion() {
         String version = Coordinator.class.getPackage().getImplementationVersion();
         return version == null ? "development" : version;
     }
 
-    /** Draws routes. */
+    /** Returns the service that selects routes. */
     public RouteSelector routes() {
         return routes;
     }
 
-    /** Where repairs of running generations are told, to be shown in the status. */
+    /** Returns the sink for repairs of running generations, which the status displays. */
     public RepairTracker repairLog() {
         return repairLog;
     }
 
-    /** Draws the next routes of running sessions. */
+    /** Returns the service that selects replacement routes for running sessions. */
     public RouteRepairer repairs() {
         return repairs;
     }
@@ -376,14 +384,14 @@ public final class Coordinator implements AutoCloseable {
         return log;
     }
 
-    /** How this coordinator speaks with other nodes. */
+    /** Returns the transport (plaintext or TLS) for connections to other nodes. */
     public Transport transport() {
         return identity.transport();
     }
 
-    /** Who pays for callers, and where what they use is counted. */
+    /** Returns the service that maps callers to paying accounts and records their usage. */
     public UsageService usage() {
-        return books.desk();
+        return ledger.recorder();
     }
 
     /**
@@ -392,88 +400,98 @@ public final class Coordinator implements AutoCloseable {
      */
     public List<BindableService> services() {
         return List.of(
-                workers,
+                workerControl,
                 models,
-                new PoolService(look, time),
+                new PoolService(statusView, time),
                 relayService,
-                repairing,
+                routesService,
                 limits.service(),
-                books.service(),
+                ledger.service(),
                 cluster,
                 members);
     }
 
-    /** A token, in one line, with which one worker joins the co-operative. */
-    public String invitation(int minutes) {
-        return members.invitation(minutes);
+    /** Creates a single-line token with which one worker can join the co-operative. */
+    public String createJoinToken(int minutes) {
+        return members.createJoinToken(minutes);
     }
 
-    /** Who may ask, and how much. */
-    public AccessControl gate() {
-        return gate;
+    /** Returns the authentication and rate limiting for API requests. */
+    public AccessControl accessControl() {
+        return accessControl;
     }
 
-    /** Where this process reaches a worker that is relayed to here; empty for any other. */
-    public Optional<InetSocketAddress> relayDoor(String workerId) {
-        return relay.door(workerId);
+    /**
+     * Returns the local address of a worker that is relayed through this coordinator; empty for any
+     * other worker.
+     */
+    public Optional<InetSocketAddress> relayAddress(String workerId) {
+        return relay.proxyAddress(workerId);
     }
 
-    /** The ticket of a session that runs; null if no coordinator has signed it. */
-    public @Nullable Ticket ticketOf(SignedTicket signed) {
-        return tickets.open(signed) instanceof Tickets.Valid(SealedTicket sealed)
+    /** Returns the ticket of a running session; null if no coordinator has signed it. */
+    public @Nullable Ticket verifyTicket(SignedTicket signed) {
+        return tickets.verify(signed) instanceof Tickets.Valid(SealedTicket sealed)
                 ? sealed.ticket()
                 : null;
     }
 
-    /** Whether workers that should serve a model may come back to this coordinator any moment. */
+    /**
+     * Returns whether workers assigned to a model are expected to reconnect to this coordinator
+     * shortly.
+     */
     public boolean awaitsWorkers(String model) {
-        return look.awaitsWorkers(model);
+        return statusView.awaitsWorkers(model);
     }
 
     /** Signs a ticket. */
     public SealedTicket seal(Ticket ticket) {
-        return seal.seal(ticket);
+        return sealer.seal(ticket);
     }
 
-    /** Where the coordinators of the pool are reached, {@code host:port}, this one first. */
+    /** Returns the {@code host:port} of every coordinator in the pool, this one first. */
     public List<String> gateways() {
         return gateways.get();
     }
 
-    /** One look at everything. */
+    /** Returns a snapshot of the pool's status. */
     public PoolStatus status() {
-        return look.status();
+        return statusView.status();
     }
 
-    /** The models, by name, and whether each can be used now. */
+    /** Lists the models, sorted by name, with their readiness. */
     public List<ModelStatus> models() {
-        return look.models();
+        return statusView.models();
     }
 
-    /** Most tokens of a session with a model; 0 when that is not known. */
+    /** Returns the maximum number of tokens in a session with a model; 0 if unknown. */
     public int contextLength(String idOrName) {
-        return look.contextLength(idOrName);
+        return statusView.contextLength(idOrName);
     }
 
-    /** Whether the log has a leader; its state was applied here before {@link #start} returned. */
-    public boolean ready() {
+    /**
+     * Returns whether the log has a leader. Its state was applied locally before {@link #start}
+     * returned.
+     */
+    public boolean isReady() {
         return !log.leaderId().isEmpty();
     }
 
     /**
-     * Done, with a sentence, when its log can be written no more. It still answers what it knows,
-     * but takes no change: whoever runs it should close it and start again.
+     * Returns a future that completes with a message when the log becomes unwritable. The
+     * coordinator then still serves reads but accepts no changes; its owner should close and
+     * restart it.
      */
     public CompletableFuture<String> logFailure() {
         return log.failure().thenApply(failure -> String.valueOf(failure.getMessage()));
     }
 
-    /** Room on the disk that holds its data folder, in bytes; 0 also where nobody can tell. */
+    /** Returns the free space on the data directory's disk; 0 if unknown. */
     public long freeDiskBytes() {
         return directory.path().toFile().getUsableSpace();
     }
 
-    /** Leaves every part where it is from now on: for a pool that is about to end. */
+    /** Stops all further placement changes, for a pool that is about to shut down. */
     public void freezePlacement() {
         placement.freeze();
     }
@@ -483,20 +501,22 @@ public final class Coordinator implements AutoCloseable {
         return time;
     }
 
-    /** This coordinator's id. */
     public String id() {
         return id;
     }
 
     /**
-     * Tells the status where to read how many generations run here, and how many requests wait for
-     * room.
+     * Supplies the status with the numbers of running generations and queued requests on this
+     * coordinator.
      */
-    public void count(IntSupplier running, IntSupplier waiting) {
-        look.count(running, waiting);
+    public void setLoadGauges(IntSupplier running, IntSupplier waiting) {
+        statusView.setLoadGauges(running, waiting);
     }
 
-    /** Finds workers that compute wrongly, once it is given somebody who asks them. */
+    /**
+     * Returns the loop that detects workers with wrong results; it is idle until given a way to
+     * query them.
+     */
     public AuditLoop audits() {
         return audits;
     }
@@ -507,25 +527,25 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /**
-     * Ends the workers' streams, stops planning, posts the last usage, closes the log. Committed
-     * state stays.
+     * Closes the workers' streams, stops planning, posts the remaining usage and closes the log.
+     * Committed state is preserved.
      */
     @Override
     public void close() {
         audits.close();
         modelFaults.close();
-        workers.close();
+        workerControl.close();
         relay.close();
         models.close();
         withdrawals.close();
         votes.close();
         cluster.close();
-        watch.close();
-        lead.close();
+        clusterMonitor.close();
+        leaderMonitor.close();
         placement.close();
         identity.close();
         limits.close();
-        books.loop().close();
+        ledger.loop().close();
         log.close();
         directory.close();
     }

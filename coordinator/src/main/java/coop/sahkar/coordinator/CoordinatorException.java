@@ -2,15 +2,15 @@ package coop.sahkar.coordinator;
 
 import org.jspecify.annotations.Nullable;
 
-/** A coordinator cannot start or go on; the message is a sentence for the operator. */
+/** Thrown when a coordinator cannot start or continue; the message is meant for the operator. */
 public final class CoordinatorException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    public CoordinatorException(String sentence) {
-        super(sentence);
+    public CoordinatorException(String message) {
+        super(message);
     }
 
-    public CoordinatorException(String sentence, @Nullable Throwable cause) {
-        super(sentence, cause);
+    public CoordinatorException(String message, @Nullable Throwable cause) {
+        super(message, cause);
     }
 }

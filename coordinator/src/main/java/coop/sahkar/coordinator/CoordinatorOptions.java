@@ -6,17 +6,17 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How to start a coordinator.
+ * The startup options of a coordinator.
  *
- * @param id names it among its peers: letters, digits, dot, dash, underscore
- * @param dataDirectory where its log, snapshots and key live; made if absent
- * @param raftHost address its log listens on
- * @param raftPort port its log listens on; 0 picks a free one (a single coordinator only)
- * @param joinThrough a gateway, {@code host:port}, of the pool that it joins at its first start;
- *     null for one that begins a pool, or that is a member already
- * @param advertised where workers reach the gateways of the pool, {@code host:port}; the
- *     coordinator's own first, since its relay is reached there
- * @param policy the policy to adopt at start; null keeps the one in force
+ * @param id its id among its peers: letters, digits, dot, dash, underscore
+ * @param dataDirectory holds its log, snapshots and key; created if absent
+ * @param raftHost the Raft listen address
+ * @param raftPort the Raft listen port; 0 picks a free one (single coordinator only)
+ * @param joinAddress the {@code host:port} of a gateway of the pool to join at first start; null to
+ *     found a pool, or if already a member
+ * @param advertised the {@code host:port} addresses at which workers reach the pool's gateways;
+ *     this coordinator's own comes first, since its relay is reached there
+ * @param policy the policy to adopt at start; null keeps the current one
  * @param startTimeoutMillis how long to wait for the log to have a leader
  */
 public record CoordinatorOptions(
@@ -24,58 +24,55 @@ public record CoordinatorOptions(
         Path dataDirectory,
         String raftHost,
         int raftPort,
-        @Nullable String joinThrough,
+        @Nullable String joinAddress,
         List<String> advertised,
         @Nullable Policy policy,
         int startTimeoutMillis) {
 
-    /** The port that a coordinator's log listens on unless told otherwise. */
     public static final int DEFAULT_RAFT_PORT = 7312;
 
     public CoordinatorOptions {
         advertised = List.copyOf(advertised);
     }
 
-    /** A single coordinator on loopback, its log on a free port. */
+    /** Returns options for a single coordinator on loopback, with a free Raft port. */
     public static CoordinatorOptions single(String id, Path dataDirectory) {
         return new CoordinatorOptions(
                 id, dataDirectory, "127.0.0.1", 0, null, List.of(), null, 30_000);
     }
 
-    /** The same with another policy. */
     public CoordinatorOptions withPolicy(Policy newPolicy) {
         return new CoordinatorOptions(
                 id,
                 dataDirectory,
                 raftHost,
                 raftPort,
-                joinThrough,
+                joinAddress,
                 advertised,
                 newPolicy,
                 startTimeoutMillis);
     }
 
-    /** The same, listening elsewhere. */
     public CoordinatorOptions withRaft(String host, int port) {
         return new CoordinatorOptions(
-                id, dataDirectory, host, port, joinThrough, advertised, policy, startTimeoutMillis);
+                id, dataDirectory, host, port, joinAddress, advertised, policy, startTimeoutMillis);
     }
 
-    /** The same, with these gateways told to workers. */
+    /** Returns a copy with the gateway addresses that are advertised to workers. */
     public CoordinatorOptions withAdvertised(List<String> gateways) {
         return new CoordinatorOptions(
                 id,
                 dataDirectory,
                 raftHost,
                 raftPort,
-                joinThrough,
+                joinAddress,
                 gateways,
                 policy,
                 startTimeoutMillis);
     }
 
-    /** The same, to join the pool behind this gateway at its first start. */
-    public CoordinatorOptions joining(String gateway) {
+    /** Returns a copy that joins this gateway's pool at first start. */
+    public CoordinatorOptions withJoinAddress(String gateway) {
         return new CoordinatorOptions(
                 id,
                 dataDirectory,
@@ -87,9 +84,9 @@ public record CoordinatorOptions(
                 startTimeoutMillis);
     }
 
-    /** The same, with so much time for the log to have a leader. */
+    /** Returns a copy with the given timeout for leader election. */
     public CoordinatorOptions withStartTimeout(int millis) {
         return new CoordinatorOptions(
-                id, dataDirectory, raftHost, raftPort, joinThrough, advertised, policy, millis);
+                id, dataDirectory, raftHost, raftPort, joinAddress, advertised, policy, millis);
     }
 }

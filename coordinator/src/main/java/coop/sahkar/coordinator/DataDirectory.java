@@ -13,44 +13,45 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A coordinator's directory, held by one process at a time: {@code identity} says whose it is,
- * {@code log/} is the replicated log, {@code ticket-key} the secret, {@code surroundings} what it
- * knew of the others.
+ * A coordinator's data directory, locked by one process at a time. It contains {@code identity}
+ * (the owner), {@code log/} (the replicated log), {@code ticket-key} (the ticket signing key) and
+ * {@code surroundings} (the last known Raft address and membership).
  */
 final class DataDirectory implements AutoCloseable {
-    private static final String LOCK = "lock";
+    private static final String LOCK_FILE = "lock";
 
     private final Path path;
-    private final FileChannel channel;
+    private final FileChannel lockChannel;
     private final Identity identity;
 
-    private DataDirectory(Path path, FileChannel channel, Identity identity) {
+    private DataDirectory(Path path, FileChannel lockChannel, Identity identity) {
         this.path = path;
-        this.channel = channel;
+        this.lockChannel = lockChannel;
         this.identity = identity;
     }
 
     /**
-     * Opens the directory for the coordinator {@code id}; makes it if absent.
+     * Opens the directory for the coordinator {@code id}, creating it if absent.
      *
-     * @param fresh who it is to be, where nothing says so yet
-     * @throws CoordinatorException in a sentence, if it is another's, foreign, in use or unusable
+     * @param newIdentity supplies the identity if the directory has none yet
+     * @throws CoordinatorException if it belongs to another coordinator, contains foreign files, or
+     *     is in use or unusable
      */
-    static DataDirectory open(Path path, String id, Supplier<Identity> fresh) {
+    static DataDirectory open(Path path, String id, Supplier<Identity> newIdentity) {
         try {
             Files.createDirectories(path);
-            refuseForeign(path);
-            FileChannel channel =
+            rejectForeignFiles(path);
+            FileChannel lockChannel =
                     FileChannel.open(
-                            path.resolve(LOCK),
+                            path.resolve(LOCK_FILE),
                             StandardOpenOption.CREATE,
                             StandardOpenOption.WRITE);
             try {
-                lock(path, channel);
-                Identity identity = identify(path, id, fresh);
-                return new DataDirectory(path, channel, identity);
+                lock(path, lockChannel);
+                Identity identity = loadOrCreateIdentity(path, id, newIdentity);
+                return new DataDirectory(path, lockChannel, identity);
             } catch (IOException | CoordinatorException e) {
-                channel.close();
+                lockChannel.close();
                 throw e;
             }
         } catch (IOException e) {
@@ -59,41 +60,41 @@ final class DataDirectory implements AutoCloseable {
         }
     }
 
-    /** Whether a coordinator runs with it. */
-    static boolean inUse(Path path) {
-        Path lock = path.resolve(LOCK);
+    /** Returns whether a running coordinator holds the lock. */
+    static boolean isInUse(Path path) {
+        Path lock = path.resolve(LOCK_FILE);
         if (!Files.exists(lock)) {
             return false;
         }
-        try (FileChannel channel = FileChannel.open(lock, StandardOpenOption.WRITE)) {
-            return tryLock(channel) == null; // a lock ends with its channel
+        try (FileChannel lockChannel = FileChannel.open(lock, StandardOpenOption.WRITE)) {
+            return tryLock(lockChannel) == null; // closing the channel releases the lock
         } catch (IOException e) {
             return false;
         }
     }
 
-    private static void refuseForeign(Path path) throws IOException {
+    private static void rejectForeignFiles(Path path) throws IOException {
         if (Files.exists(path.resolve("identity"))) {
             return;
         }
         try (Stream<Path> files = Files.list(path)) {
-            Path stranger =
+            Path foreignFile =
                     files.filter(f ->
                                     !f.getFileName()
                                             .toString()
                                             .matches("lock|identity.*|surroundings.*|tls"))
                             .findFirst()
                             .orElse(null);
-            if (stranger != null) {
+            if (foreignFile != null) {
                 throw new CoordinatorException(
                         "%s is not a coordinator's data directory (it holds %s): name an empty or a new one"
-                                .formatted(path, stranger.getFileName()));
+                                .formatted(path, foreignFile.getFileName()));
             }
         }
     }
 
-    private static void lock(Path path, FileChannel channel) throws IOException {
-        FileLock lock = tryLock(channel);
+    private static void lock(Path path, FileChannel lockChannel) throws IOException {
+        FileLock lock = tryLock(lockChannel);
         if (lock == null) {
             throw new CoordinatorException(
                     "another coordinator is running with %s: stop it, or name another data directory with --data"
@@ -101,35 +102,34 @@ final class DataDirectory implements AutoCloseable {
         }
     }
 
-    private static @Nullable FileLock tryLock(FileChannel channel) throws IOException {
+    private static @Nullable FileLock tryLock(FileChannel lockChannel) throws IOException {
         try {
-            return channel.tryLock();
+            return lockChannel.tryLock();
         } catch (OverlappingFileLockException e) {
             return null;
         }
     }
 
-    private static Identity identify(Path path, String id, Supplier<Identity> fresh)
-            throws IOException {
-        Optional<Identity> known = Identity.read(path);
-        if (known.isEmpty()) {
-            Identity made = fresh.get();
-            made.write(path);
-            return made;
+    private static Identity loadOrCreateIdentity(
+            Path path, String id, Supplier<Identity> newIdentity) throws IOException {
+        Optional<Identity> stored = Identity.read(path);
+        if (stored.isEmpty()) {
+            Identity created = newIdentity.get();
+            created.write(path);
+            return created;
         }
-        if (!known.get().id().equals(id)) {
+        if (!stored.get().id().equals(id)) {
             throw new CoordinatorException(
                     "%s belongs to the coordinator %s, not to %s: use its id or another directory"
-                            .formatted(path, known.get().id(), id));
+                            .formatted(path, stored.get().id(), id));
         }
-        return known.get();
+        return stored.get();
     }
 
     Path path() {
         return path;
     }
 
-    /** Whose it is. */
     Identity identity() {
         return identity;
     }
@@ -145,7 +145,7 @@ final class DataDirectory implements AutoCloseable {
     @Override
     public void close() {
         try {
-            channel.close();
+            lockChannel.close();
         } catch (IOException e) {
             throw new CoordinatorException("the lock of %s cannot be freed".formatted(path), e);
         }

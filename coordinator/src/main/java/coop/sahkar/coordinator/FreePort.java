@@ -12,16 +12,16 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Ports for processes that must be told one. They lie below those that the system gives away: any
- * connection could take one of those while the process starts, or is down for a moment.
+ * Picks ports for processes that must be given one in advance. The ports lie below the ephemeral
+ * range, where any outgoing connection could take one while the process starts or restarts.
  */
 public final class FreePort {
-    private static final int FIRST = 12_000;
-    private static final int COUNT = 20_000;
+    private static final int FIRST_PORT = 12_000;
+    private static final int PORT_COUNT = 20_000;
 
-    /** One after the other, so that none is given twice before it is used. */
-    private static final AtomicInteger NEXT =
-            new AtomicInteger(ThreadLocalRandom.current().nextInt(COUNT));
+    /** Ports are handed out sequentially, so that none is returned twice before it is bound. */
+    private static final AtomicInteger NEXT_OFFSET =
+            new AtomicInteger(ThreadLocalRandom.current().nextInt(PORT_COUNT));
 
     private static final int MAX_RESERVATIONS = 256;
 
@@ -33,22 +33,22 @@ public final class FreePort {
 
     private FreePort() {}
 
-    /** Picks one at which nobody listens on loopback. */
+    /** Picks a free port on loopback. */
     public static int pick() throws IOException {
         return pick(InetAddress.getLoopbackAddress().getHostAddress());
     }
 
-    /** The same at another address of this machine. */
+    /** Picks a free port on the given local address. */
     public static int pick(String host) throws IOException {
         InetAddress address = InetAddress.getByName(host);
-        PortProbe.check(new InetSocketAddress(address, 0)); // fails if it is another machine's
-        for (int i = 0; i < COUNT; i++) {
-            int port = FIRST + Math.floorMod(NEXT.getAndIncrement(), COUNT);
+        PortProbe.check(new InetSocketAddress(address, 0)); // fails if the address is not local
+        for (int i = 0; i < PORT_COUNT; i++) {
+            int port = FIRST_PORT + Math.floorMod(NEXT_OFFSET.getAndIncrement(), PORT_COUNT);
             try {
                 reserve(new InetSocketAddress(address, port));
                 return port;
             } catch (BindException taken) {
-                // The next one will do.
+                // Try the next port.
             }
         }
         throw new IOException("no port is free at " + host);

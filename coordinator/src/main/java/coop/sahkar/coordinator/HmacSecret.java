@@ -7,29 +7,27 @@ import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
- * Random bytes that only this process knows, for hashes that only it can make. They are gone with
- * the process, and what they proved is void then. Thread-safe.
+ * A random HMAC key known only to this process. It is never persisted, so everything authenticated
+ * with it becomes invalid at a restart. Thread-safe.
  */
 public final class HmacSecret {
     private static final String ALGORITHM = "HmacSHA256";
-    private static final int BYTES = 32;
+    private static final int KEY_BYTES = 32;
 
     private final SecretKeySpec key;
 
-    /** The secret that these bytes are. */
     public HmacSecret(byte[] bytes) {
         this.key = new SecretKeySpec(bytes, ALGORITHM);
     }
 
-    /** A new one. */
-    public static HmacSecret draw(SecureRandom random) {
-        byte[] bytes = new byte[BYTES];
+    public static HmacSecret generate(SecureRandom random) {
+        byte[] bytes = new byte[KEY_BYTES];
         random.nextBytes(bytes);
         return new HmacSecret(bytes);
     }
 
-    /** Begins a hash; it is for one thread. */
-    public Mac mac() {
+    /** Returns an initialized {@code Mac}, which is not thread-safe. */
+    public Mac newMac() {
         try {
             Mac mac = Mac.getInstance(ALGORITHM);
             mac.init(key);

@@ -11,27 +11,27 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Whose a data directory is, as its file {@code identity} says; never changed once written.
+ * The owner of a data directory, stored in its {@code identity} file; never changed once written.
  *
  * @param id the coordinator's id
- * @param groupId names the log that it shares
- * @param joined whether it joined a pool that was there; otherwise it began one
+ * @param groupId the Raft group id
+ * @param joined true if it joined an existing pool, false if it founded one
  */
 public record Identity(String id, UUID groupId, boolean joined) {
-    private static final String FIRST_LINE = "sahkar coordinator 1";
-    private static final String GROUP = "group ";
+    private static final String HEADER = "sahkar coordinator 1";
+    private static final String GROUP_PREFIX = "group ";
     private static final String JOINED = "joined";
     private static final int MAX_BYTES = 4096;
 
-    /** One that begins a pool. */
+    /** Creates the identity of a coordinator that founds a pool. */
     static Identity founder(String id) {
         return new Identity(id, UUID.randomUUID(), false);
     }
 
     /**
-     * What stands in a data directory; empty if nothing does.
+     * Reads the identity from a data directory; empty if there is none.
      *
-     * @throws CoordinatorException in a sentence, if it is no coordinator's
+     * @throws CoordinatorException if the file is not a valid coordinator identity
      */
     public static Optional<Identity> read(Path directory) {
         Path file = file(directory);
@@ -43,25 +43,27 @@ public record Identity(String id, UUID groupId, boolean joined) {
                     Files.size(file) > MAX_BYTES
                             ? List.of()
                             : Files.readString(file, StandardCharsets.UTF_8).lines().toList();
-            if (lines.size() < 2 || !lines.get(0).equals(FIRST_LINE)) {
-                throw foreign(directory, null);
+            if (lines.size() < 2 || !lines.get(0).equals(HEADER)) {
+                throw invalidDirectory(directory, null);
             }
-            return Optional.of(new Identity(lines.get(1), group(lines), lines.contains(JOINED)));
+            return Optional.of(
+                    new Identity(lines.get(1), parseGroupId(lines), lines.contains(JOINED)));
         } catch (IOException | IllegalArgumentException e) {
-            throw foreign(directory, e);
+            throw invalidDirectory(directory, e);
         }
     }
 
-    /** Pools from before groups had names share one. */
-    private static UUID group(List<String> lines) {
+    /** Files from older releases have no group line; those pools share a fixed group id. */
+    private static UUID parseGroupId(List<String> lines) {
         return lines.stream()
-                .filter(line -> line.startsWith(GROUP))
-                .map(line -> UUID.fromString(line.substring(GROUP.length())))
+                .filter(line -> line.startsWith(GROUP_PREFIX))
+                .map(line -> UUID.fromString(line.substring(GROUP_PREFIX.length())))
                 .findFirst()
-                .orElse(RaftNode.UNNAMED);
+                .orElse(RaftNode.DEFAULT_GROUP_ID);
     }
 
-    private static CoordinatorException foreign(Path directory, @Nullable Exception cause) {
+    private static CoordinatorException invalidDirectory(
+            Path directory, @Nullable Exception cause) {
         return new CoordinatorException(
                 "%s is not a coordinator's data directory of this release: name another"
                         .formatted(directory),
@@ -69,9 +71,9 @@ public record Identity(String id, UUID groupId, boolean joined) {
     }
 
     void write(Path directory) throws IOException {
-        String text = FIRST_LINE + "\n" + id + "\n" + GROUP + groupId + "\n";
-        String all = joined ? text + JOINED + "\n" : text;
-        AtomicFiles.write(file(directory), all.getBytes(StandardCharsets.UTF_8));
+        String text = HEADER + "\n" + id + "\n" + GROUP_PREFIX + groupId + "\n";
+        String content = joined ? text + JOINED + "\n" : text;
+        AtomicFiles.write(file(directory), content.getBytes(StandardCharsets.UTF_8));
     }
 
     private static Path file(Path directory) {

@@ -8,17 +8,17 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * What a coordinator last knew of its place among the others, as the file {@code surroundings} of
- * its data directory says: so that it finds back when it is started with nothing but that.
+ * A coordinator's last known Raft address and membership, stored in the {@code surroundings} file
+ * of its data directory, so that it can rejoin when started with only that directory.
  *
- * @param raft where its log was reached, {@code host:port}
+ * @param raftEndpoint its Raft address, {@code host:port}
  * @param alone whether it was the only member
  */
-public record LastKnownMembership(String raft, boolean alone) {
+public record LastKnownMembership(String raftEndpoint, boolean alone) {
     private static final String ALONE = "alone";
     private static final int MAX_BYTES = 4096;
 
-    /** What stands in a data directory; empty if nothing does, or nothing that can be read. */
+    /** Reads the file from a data directory; empty if it is absent or unreadable. */
     public static Optional<LastKnownMembership> read(Path directory) {
         Path file = directory.resolve("surroundings");
         try {
@@ -35,7 +35,7 @@ public record LastKnownMembership(String raft, boolean alone) {
     }
 
     void write(Path directory) throws IOException {
-        String text = raft + "\n" + (alone ? ALONE + "\n" : "");
+        String text = raftEndpoint + "\n" + (alone ? ALONE + "\n" : "");
         AtomicFiles.write(directory.resolve("surroundings"), text.getBytes(StandardCharsets.UTF_8));
     }
 }

@@ -9,22 +9,24 @@ import coop.sahkar.proto.time.Time;
 import java.util.function.LongSupplier;
 
 /**
- * The parts of a coordinator that have to do with the ledger.
+ * The ledger components of a coordinator.
  *
- * @param desk where the gateway's use is counted
- * @param loop brings it to the log
- * @param service shows the books
+ * @param recorder records the gateway's usage
+ * @param loop posts that usage to the replicated log
+ * @param service serves ledger queries
  */
-record LedgerComponents(LedgerUsageService desk, UsageLoop loop, LedgerService service) {
+record LedgerComponents(LedgerUsageService recorder, UsageLoop loop, LedgerService service) {
     /**
-     * @param run drawn at each start
+     * Creates the components.
+     *
+     * @param runId a random id chosen at each start
      */
     static LedgerComponents of(
-            String coordinator, RatisLog log, long run, LongSupplier unixMillis, Time time) {
-        UsageBuffer book = new UsageBuffer(coordinator, run);
+            String coordinatorId, RatisLog log, long runId, LongSupplier unixMillis, Time time) {
+        UsageBuffer usage = new UsageBuffer(coordinatorId, runId);
         return new LedgerComponents(
-                new LedgerUsageService(log, book),
-                new UsageLoop(coordinator, log, book, unixMillis, time),
+                new LedgerUsageService(log, usage),
+                new UsageLoop(coordinatorId, log, usage, unixMillis, time),
                 new LedgerService(log));
     }
 }

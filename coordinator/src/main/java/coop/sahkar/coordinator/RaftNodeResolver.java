@@ -4,25 +4,32 @@ import coop.sahkar.coordinator.raft.RaftNode;
 import java.io.IOException;
 import java.util.List;
 
-/** Works out a coordinator's place among those that share its log. */
+/**
+ * Determines a coordinator's Raft address and initial group from its options and data directory.
+ */
 final class RaftNodeResolver {
     private RaftNodeResolver() {}
 
-    static RaftNode of(CoordinatorOptions options, DataDirectory directory) {
+    static RaftNode resolve(CoordinatorOptions options, DataDirectory directory) {
         Identity identity = directory.identity();
-        LastKnownMembership before =
+        LastKnownMembership lastKnown =
                 LastKnownMembership.read(directory.path())
                         .orElse(new LastKnownMembership("", !identity.joined()));
         int port = options.raftPort() > 0 ? options.raftPort() : freePort();
         RaftNode.Address self = new RaftNode.Address(options.id(), options.raftHost(), port);
-        if (!before.alone() && !before.raft().isEmpty() && !before.raft().equals(self.endpoint())) {
+        if (!lastKnown.alone()
+                && !lastKnown.raftEndpoint().isEmpty()
+                && !lastKnown.raftEndpoint().equals(self.endpoint())) {
             throw new CoordinatorException(
                     "the other coordinators reach the log of %s at %s, not at %s: start it with --raft-listen %s, or remove it and join anew"
                             .formatted(
-                                    options.id(), before.raft(), self.endpoint(), before.raft()));
+                                    options.id(),
+                                    lastKnown.raftEndpoint(),
+                                    self.endpoint(),
+                                    lastKnown.raftEndpoint()));
         }
         List<RaftNode.Address> founders = identity.joined() ? List.of() : List.of(self);
-        return new RaftNode(identity.groupId(), self, founders, before.alone());
+        return new RaftNode(identity.groupId(), self, founders, lastKnown.alone());
     }
 
     static void checkId(String id) {
@@ -34,7 +41,7 @@ final class RaftNodeResolver {
         }
     }
 
-    /** For a log that nobody has named a port for. */
+    /** Picks a Raft port when none is configured. */
     static int freePort() {
         try {
             return FreePort.pick();

@@ -25,32 +25,36 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What a coordinator does once, before it serves. */
+/** The one-time steps that a coordinator runs before it starts serving. */
 final class StartupSteps {
     private static final Logger LOG = LoggerFactory.getLogger(StartupSteps.class);
 
     private StartupSteps() {}
 
-    /** Not worth failing for: operators' keys from the log are as good. */
-    static String hostKey(CoordinatorOptions options, SecureRandom random) {
+    /**
+     * Writes the local operator key. A failure is not fatal, because operator keys in the log work
+     * as well.
+     */
+    static String createHostKey(CoordinatorOptions options, SecureRandom random) {
         try {
-            return HostKey.draw(options.dataDirectory(), random);
+            return HostKey.generate(options.dataDirectory(), random);
         } catch (IOException e) {
             LOG.warn("no operator's key can be left in {}: {}", options.dataDirectory(), e);
             return "";
         }
     }
 
-    /** Who a coordinator is to be that has no data yet. */
-    static Identity newcomer(CoordinatorOptions options, Transport transport, Time time) {
-        if (options.joinThrough() == null) {
+    /** Creates the identity of a coordinator that has no data yet. */
+    static Identity newIdentity(CoordinatorOptions options, Transport transport, Time time) {
+        if (options.joinAddress() == null) {
             return Identity.founder(options.id());
         }
-        GroupReply group = new ClusterClient(options.joinThrough(), transport, time).groupToJoin();
-        if (group.getLevel() > FeatureLevel.KNOWN) {
+        GroupReply group =
+                new ClusterClient(options.joinAddress(), transport, time).groupWithRetries();
+        if (group.getLevel() > FeatureLevel.SUPPORTED) {
             throw new CoordinatorException(
                     "the pool is at feature level %d and this release knows %d: join with a newer one"
-                            .formatted(group.getLevel(), FeatureLevel.KNOWN));
+                            .formatted(group.getLevel(), FeatureLevel.SUPPORTED));
         }
         if (group.getMembersList().stream().anyMatch(m -> m.getId().equals(options.id()))) {
             throw new CoordinatorException(
@@ -60,15 +64,15 @@ final class StartupSteps {
         return new Identity(options.id(), UUID.fromString(group.getGroupId()), true);
     }
 
-    /** Asks to be a member of the group that it is to join, unless it is one. */
+    /** Requests membership in the Raft group to join, unless already a member. */
     static void join(
             CoordinatorOptions options,
             Transport transport,
             DataDirectory directory,
-            RaftNode place,
+            RaftNode raftNode,
             RatisLog log,
             Time time) {
-        String gateway = options.joinThrough();
+        String gateway = options.joinAddress();
         if (gateway == null || log.members().hasSelf()) {
             return;
         }
@@ -77,9 +81,9 @@ final class StartupSteps {
                     "%s belongs to a coordinator that began a pool of its own: name another directory to join one"
                             .formatted(options.dataDirectory()));
         }
-        remember(directory.path(), place.self().endpoint(), false);
+        saveMembership(directory.path(), raftNode.self().endpoint(), false);
         new ClusterClient(gateway, transport, time)
-                .join(place.self().id(), place.self().endpoint(), FeatureLevel.KNOWN);
+                .join(raftNode.self().id(), raftNode.self().endpoint(), FeatureLevel.SUPPORTED);
     }
 
     /** Waits until the log is ready, unless the others have removed this coordinator. */
@@ -95,19 +99,23 @@ final class StartupSteps {
             try {
                 log.catchUp(options.startTimeoutMillis(), removal.start());
             } catch (LogUnavailableException e) {
-                String verdict = removal.verdict(); // Ratis ends the log of who votes no more
-                throw verdict.isEmpty() ? e : new RemovedException(verdict, e);
+                String removalReason =
+                        removal
+                                .checkNow(); // Ratis closes the log of a node that is no longer a
+                                             // voter
+                throw removalReason.isEmpty() ? e : new RemovedException(removalReason, e);
             }
         }
     }
 
     /**
-     * Says which key signs its tickets, and the policy that it was told to bring. A pool where
-     * nobody signs yet is new, and begins with today's.
+     * Publishes this coordinator's ticket key and the configured policy. A pool without ticket keys
+     * is new, and starts with this release's default policy.
      */
-    static void announce(RatisLog log, TicketKeyRecord key, @Nullable Policy told) {
-        boolean fresh = log.state().ticketKeys().isEmpty();
-        Policy policy = told == null && fresh ? Policy.DEFAULT : told;
+    static void publishKeyAndPolicy(
+            RatisLog log, TicketKeyRecord key, @Nullable Policy configuredPolicy) {
+        boolean newPool = log.state().ticketKeys().isEmpty();
+        Policy policy = configuredPolicy == null && newPool ? Policy.DEFAULT : configuredPolicy;
         if (!key.equals(log.state().ticketKeys().get(key.keyId()))) {
             propose(log, new AddTicketKey(key));
         }
@@ -124,10 +132,10 @@ final class StartupSteps {
                 });
     }
 
-    /** Notes where this coordinator is found the next time. */
-    static void remember(Path directory, String raft, boolean alone) {
+    /** Saves the Raft address and membership for the next start. */
+    static void saveMembership(Path directory, String raftEndpoint, boolean alone) {
         try {
-            new LastKnownMembership(raft, alone).write(directory);
+            new LastKnownMembership(raftEndpoint, alone).write(directory);
         } catch (IOException e) {
             LOG.warn("{} cannot be written: {}", directory, e.getMessage());
         }

@@ -1,4 +1,6 @@
-/** A coordinator: the parts below it put together, started and stopped as one. */
+/**
+ * The coordinator: wires up the components of the subpackages, and starts and stops them together.
+ */
 @NullMarked
 package coop.sahkar.coordinator;
 

@@ -25,13 +25,13 @@ class BackupStoreTest {
         List<Integer> written = new ArrayList<>();
         try (BackupLoop loop = loop("", written, time)) {
             for (int hour = 0; hour < 10 * 24; hour++) {
-                loop.look();
+                loop.tick();
                 time.jump(Duration.ofHours(1));
             }
         }
         assertThat(written).hasSize(10);
         assertThat(names())
-                .hasSize(BackupStore.KEPT + 1)
+                .hasSize(BackupStore.MAX_BACKUPS + 1)
                 .contains("pool-notes.backup", "pool-20260310T120000Z.backup")
                 .doesNotContain("pool-20260303T120000Z.backup");
         assertThat(new BackupStore(folder()).newest())
@@ -42,11 +42,11 @@ class BackupStoreTest {
     void aClockThatWasSetBackKeepsNobodyWithoutABackup() throws IOException {
         List<Integer> written = new ArrayList<>();
         try (BackupLoop loop = loop("", written, time)) {
-            loop.look();
+            loop.tick();
         }
         Time setBack = new ManualTime(time.now().minus(Duration.ofHours(1_000)), 1);
         try (BackupLoop loop = loop("", written, setBack)) {
-            loop.look();
+            loop.tick();
             assertThat(written).hasSize(2);
         }
     }
@@ -57,7 +57,7 @@ class BackupStoreTest {
         Path name = directory.resolve("name");
         String command = "cat > %s; echo \"$SAHKAR_BACKUP\" > %s".formatted(copy, name);
         try (BackupLoop loop = loop(command, new ArrayList<>(), time)) {
-            loop.look();
+            loop.tick();
         }
         assertThat(Files.readAllBytes(copy)).containsExactly(1, 2, 3);
         assertThat(Path.of(Files.readString(name).strip())).hasBinaryContent(new byte[] {1, 2, 3});
@@ -68,9 +68,9 @@ class BackupStoreTest {
         Files.writeString(folder(), "in the way");
         List<Integer> written = new ArrayList<>();
         try (BackupLoop loop = loop("", written, time)) {
-            loop.look();
+            loop.tick();
             Files.delete(folder());
-            loop.look();
+            loop.tick();
             assertThat(names()).hasSize(1);
         }
     }

@@ -152,7 +152,7 @@ class CoordinatorTest {
         workers("d");
 
         time.pause();
-        time.advance(Duration.ofMillis(2 * PlacementController.PATIENCE_MILLIS));
+        time.advance(Duration.ofMillis(2 * PlacementController.MAX_DEBOUNCE_MILLIS));
         assertThat(coordinator.pool().state().placement().of("d")).isEmpty();
         assertThat(draw("tiny", 100, Set.of()).ticket().stages())
                 .extracting(RouteStage::workerId)
@@ -307,16 +307,16 @@ class CoordinatorTest {
         Caller operator = operator();
         coordinator.announce("127.0.0.1:1");
         await().until(() -> coordinator.pool().state().cluster().level() >= FeatureLevel.NOTICES);
-        AccountService desk = coordinator.gate().desk();
-        desk.giveNotice(operator, "tiny", OptionalLong.of(3_600_000));
+        AccountService desk = coordinator.accessControl().accounts();
+        desk.scheduleWithdrawal(operator, "tiny", OptionalLong.of(3_600_000));
         assertThat(coordinator.models().getFirst().getGoneAtMillis())
                 .isGreaterThan(time.unixMillis() + 3_000_000);
         assertThat(draw("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("a");
-        assertThat(desk.takeNoticeBack(operator, id).goneAtMillis()).isZero();
+        assertThat(desk.cancelWithdrawal(operator, id).withdrawnAtMillis()).isZero();
 
-        desk.giveNotice(operator, "tiny", OptionalLong.empty());
+        desk.scheduleWithdrawal(operator, "tiny", OptionalLong.empty());
         await().until(() -> a.assignment().getShardsCount() == 0);
-        assertThatThrownBy(() -> desk.giveNotice(operator, "tiny", OptionalLong.empty()))
+        assertThatThrownBy(() -> desk.scheduleWithdrawal(operator, "tiny", OptionalLong.empty()))
                 .isInstanceOf(AccountService.RefusedException.class)
                 .hasMessageContaining("No such model");
     }
@@ -335,9 +335,9 @@ class CoordinatorTest {
         String key = HostKey.read(directory.resolve("data")).orElseThrow();
         ApiKeyAuthenticator.Result entry =
                 coordinator
-                        .gate()
-                        .doorkeeper()
-                        .identify("Bearer " + key, null, InetAddress.getLoopbackAddress());
+                        .accessControl()
+                        .authenticator()
+                        .authenticate("Bearer " + key, null, InetAddress.getLoopbackAddress());
         return ((ApiKeyAuthenticator.Result.Accepted) entry).caller();
     }
 
@@ -449,7 +449,7 @@ class CoordinatorTest {
         awaitReady();
         RouteQuery wish =
                 new RouteQuery(model, 64, Set.of(), List.of(), null, 0, "", List.of("top_a"));
-        assertThat(coordinator.routes().draw(wish))
+        assertThat(coordinator.routes().select(wish))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
                         none -> {
@@ -463,7 +463,7 @@ class CoordinatorTest {
         FakeWorker.withExtendedSampling(channel, "new");
         RouteResult answer =
                 await().until(
-                                () -> coordinator.routes().draw(wish),
+                                () -> coordinator.routes().select(wish),
                                 RouteResult.Found.class::isInstance);
         Ticket ticket = ((RouteResult.Found) answer).route().ticket().ticket();
         assertThat(ticket.stages()).allMatch(stage -> stage.workerId().equals("new"));
@@ -505,7 +505,7 @@ class CoordinatorTest {
 
     private RouteResult ask(String model, int positions, Set<String> avoid) {
         RouteQuery wish = new RouteQuery(model, positions, avoid, List.of(), null, 0, "");
-        return coordinator.routes().draw(wish);
+        return coordinator.routes().select(wish);
     }
 
     private SealedTicket draw(String model, int positions, Set<String> avoid) {

@@ -23,8 +23,8 @@ public final class FakeLog implements ReplicatedLog {
     public void raise() {
         propose(
                 new Command.AnnounceCoordinator(
-                        new CoordinatorRecord("c1", "c1:1", FeatureLevel.KNOWN, "k1")));
-        propose(new Command.RaiseLevel(FeatureLevel.KNOWN));
+                        new CoordinatorRecord("c1", "c1:1", FeatureLevel.SUPPORTED, "k1")));
+        propose(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
     }
 
     /** Returns to the empty state. */
@@ -52,7 +52,7 @@ public final class FakeLog implements ReplicatedLog {
     }
 
     @Override
-    public boolean leads() {
+    public boolean isLeader() {
         return leader.equals("c1");
     }
 

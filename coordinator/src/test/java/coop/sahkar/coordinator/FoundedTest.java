@@ -45,10 +45,10 @@ abstract class FoundedTest {
     void start() throws Exception {
         data = directory.resolve("c1");
         NodeFolder folder =
-                CaBootstrap.found(data, "forest", "c1", List.of("127.0.0.1"), time.unixMillis());
+                CaBootstrap.create(data, "forest", "c1", List.of("127.0.0.1"), time.unixMillis());
         operator = transport(folder.credentials().orElseThrow());
         coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), time);
-        gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
+        gateway = Gateway.start(coordinator, GatewayOptions.defaults().withAddress("127.0.0.1", 0));
     }
 
     @AfterEach

@@ -112,7 +112,7 @@ class IdentityTest extends FoundedTest {
     @Test
     void anInvitationLetsOneWorkerIn() throws Exception {
         coordinator.announce("127.0.0.1:" + gateway.port());
-        JoinToken invitation = JoinToken.parse(coordinator.invitation(1));
+        JoinToken invitation = JoinToken.parse(coordinator.createJoinToken(1));
         assertThat(joining("a").join(invitation, "w1", List.of()).name().role())
                 .isEqualTo(Role.WORKER);
         assertThatThrownBy(() -> joining("b").join(invitation, "w2", List.of()))
@@ -427,7 +427,7 @@ class IdentityTest extends FoundedTest {
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("that of coordinator c1");
         coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), time);
-        gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
+        gateway = Gateway.start(coordinator, GatewayOptions.defaults().withAddress("127.0.0.1", 0));
         assertThat(coordinator.pool().state().members().nodes()).hasSize(1);
     }
 }

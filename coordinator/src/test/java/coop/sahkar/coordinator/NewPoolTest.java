@@ -15,11 +15,13 @@ class NewPoolTest {
 
     @Test
     void aNewPoolHasTodaysPolicyAndAnOlderOneItsOwn() {
-        assertThat(PoolState.EMPTY.policy()).as("what all logs began with").isEqualTo(Policy.FIRST);
+        assertThat(PoolState.EMPTY.policy())
+                .as("what all logs began with")
+                .isEqualTo(Policy.INITIAL);
         assertThat(policy(CoordinatorOptions.single("c1", data))).isEqualTo(Policy.DEFAULT);
-        CoordinatorOptions told = CoordinatorOptions.single("c1", data).withPolicy(Policy.FIRST);
-        assertThat(policy(told)).isEqualTo(Policy.FIRST);
-        assertThat(policy(CoordinatorOptions.single("c1", data))).isEqualTo(Policy.FIRST);
+        CoordinatorOptions told = CoordinatorOptions.single("c1", data).withPolicy(Policy.INITIAL);
+        assertThat(policy(told)).isEqualTo(Policy.INITIAL);
+        assertThat(policy(CoordinatorOptions.single("c1", data))).isEqualTo(Policy.INITIAL);
     }
 
     private static Policy policy(CoordinatorOptions options) {

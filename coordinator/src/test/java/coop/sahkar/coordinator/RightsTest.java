@@ -88,7 +88,7 @@ class RightsTest extends FoundedTest {
         String through = "127.0.0.1:" + gateway.port();
         coordinator.announce(through);
         CoordinatorOptions options =
-                CoordinatorOptions.single("c2", directory.resolve("c2")).joining(through);
+                CoordinatorOptions.single("c2", directory.resolve("c2")).withJoinAddress(through);
         assertThatThrownBy(() -> Coordinator.start(options, TestDefaults.TIME))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("join its co-operative first");

@@ -5,30 +5,29 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Who may ask the pool, and how much.
+ * Who may use the pool, and the rate limits that apply.
  *
- * @param anonymous whether callers without a key are served
- * @param membersInvite whether members let machines join, and not only operators
- * @param tiers by name; {@link #ANONYMOUS} and {@link #MEMBER} are always among them
+ * @param anonymous whether callers without an API key are served
+ * @param membersInvite whether members, and not only operators, may invite machines
+ * @param tiers by name; always includes {@link #ANONYMOUS} and {@link #MEMBER}
  */
 public record AccessPolicy(
         boolean anonymous, boolean membersInvite, SortedMap<String, Tier> tiers) {
-    /** The tier of callers without a key, each known by its network address. */
+    /** The tier of callers without an API key, who are identified by network address. */
     public static final String ANONYMOUS = "anonymous";
 
-    /** The tier of accounts that were given no other. */
+    /** The default tier of accounts. */
     public static final String MEMBER = "member";
 
-    /** Tiers of one pool. */
     public static final int MAX_TIERS = 32;
 
-    /** A new pool serves everybody and limits nobody. */
+    /** A new pool allows anonymous access and has no limits. */
     public static final AccessPolicy DEFAULT = new AccessPolicy(true, new TreeMap<>());
 
     /**
-     * Checks the number of tiers, and adds those that must be there.
+     * Adds the required tiers if they are missing.
      *
-     * @throws IllegalArgumentException in a sentence
+     * @throws IllegalArgumentException if there are too many tiers
      */
     public AccessPolicy {
         TreeMap<String, Tier> all = new TreeMap<>(tiers);
@@ -40,12 +39,12 @@ public record AccessPolicy(
         tiers = Collections.unmodifiableSortedMap(all);
     }
 
-    /** One in which operators alone let machines join. */
+    /** Creates a policy in which only operators may invite machines. */
     public AccessPolicy(boolean anonymous, SortedMap<String, Tier> tiers) {
         this(anonymous, false, tiers);
     }
 
-    /** The tier of this name; that of callers without a key where there is none. */
+    /** The tier with this name, or the anonymous tier if there is none. */
     public Tier tier(String name) {
         Tier found = tiers.get(name);
         return found == null ? tiers.getOrDefault(ANONYMOUS, Tier.unlimited(ANONYMOUS)) : found;

@@ -8,19 +8,18 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Who may ask, with which keys, and how much. Immutable.
+ * The pool's accounts, API keys and rate limits. Immutable.
  *
- * @param access tiers and their limits
+ * @param access the tiers and their limits
  * @param accounts by id
- * @param keys by hash, the revoked ones among them
- * @param dayUsage what was used today
+ * @param keys by hash, including revoked keys
+ * @param dayUsage today's token usage
  */
 public record AccountRegistry(
         AccessPolicy access,
         SortedMap<String, Account> accounts,
         SortedMap<String, ApiKey> keys,
         DailyUsage dayUsage) {
-    /** Nobody yet. */
     public static final AccountRegistry EMPTY =
             new AccountRegistry(
                     AccessPolicy.DEFAULT, new TreeMap<>(), new TreeMap<>(), DailyUsage.NONE);
@@ -30,13 +29,11 @@ public record AccountRegistry(
         keys = Collections.unmodifiableSortedMap(keys);
     }
 
-    /** The account of this name, if there is one. */
-    public Optional<Account> named(String name) {
+    public Optional<Account> findByName(String name) {
         return accounts.values().stream().filter(a -> a.name().equals(name)).findFirst();
     }
 
-    /** The key of this id, if there is one. */
-    public Optional<ApiKey> key(String id) {
+    public Optional<ApiKey> findKey(String id) {
         return keys.values().stream().filter(key -> key.id().equals(id)).findFirst();
     }
 
@@ -48,39 +45,39 @@ public record AccountRegistry(
                 .toList();
     }
 
-    /** The limits of an account; those of callers without a key for anybody else. */
+    /** An account's tier, or the anonymous tier for an unknown account. */
     public Tier tierOf(String accountId) {
         Account account = accounts.get(accountId);
         return access.tier(account == null ? AccessPolicy.ANONYMOUS : account.tier());
     }
 
-    /** The same with other limits. */
+    /** Returns a copy with another access policy. */
     public AccountRegistry with(AccessPolicy other) {
         return new AccountRegistry(other, accounts, keys, dayUsage);
     }
 
-    /** The same with one account more, or changed. */
+    /** Returns a copy with the account added or replaced. */
     public AccountRegistry with(Account account) {
-        SortedMap<String, Account> more = new TreeMap<>(accounts);
-        more.put(account.id(), account);
-        return new AccountRegistry(access, more, keys, dayUsage);
+        SortedMap<String, Account> updated = new TreeMap<>(accounts);
+        updated.put(account.id(), account);
+        return new AccountRegistry(access, updated, keys, dayUsage);
     }
 
-    /** The same with one key more, or changed. */
+    /** Returns a copy with the key added or replaced. */
     public AccountRegistry with(ApiKey key) {
-        SortedMap<String, ApiKey> more = new TreeMap<>(keys);
-        more.put(key.hash(), key);
-        return new AccountRegistry(access, accounts, more, dayUsage);
+        SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
+        updated.put(key.hash(), key);
+        return new AccountRegistry(access, accounts, updated, dayUsage);
     }
 
-    /** The same without a key. */
+    /** Returns a copy without the key. */
     public AccountRegistry without(ApiKey key) {
-        SortedMap<String, ApiKey> fewer = new TreeMap<>(keys);
-        fewer.remove(key.hash());
-        return new AccountRegistry(access, accounts, fewer, dayUsage);
+        SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
+        updated.remove(key.hash());
+        return new AccountRegistry(access, accounts, updated, dayUsage);
     }
 
-    /** The same with more that was used; of accounts that it knows. */
+    /** Returns a copy with the newer usage merged in, ignoring unknown accounts. */
     public AccountRegistry with(DailyUsage newer) {
         SortedMap<String, Long> known = new TreeMap<>(newer.tokens());
         known.keySet().retainAll(accounts.keySet());

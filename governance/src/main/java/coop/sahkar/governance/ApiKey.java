@@ -3,17 +3,17 @@ package coop.sahkar.governance;
 import java.util.Optional;
 
 /**
- * An API key as the pool keeps it: without the key itself.
+ * The stored form of an API key, without the secret.
  *
- * @param id names it to people and tells nothing of it
- * @param hash SHA-256 of its characters, 64 hex digits. A slow hash would add nothing: the key is
- *     random, not chosen by a person
- * @param accountId whom it speaks for
- * @param label what its holder calls it; may be empty
+ * @param id a public identifier that reveals nothing about the secret
+ * @param hash the SHA-256 of the key, as 64 hex digits. A slow hash would add nothing, because keys
+ *     are random and not chosen by people
+ * @param accountId the owning account
+ * @param label the owner's name for the key; may be empty
  * @param createdAtMillis Unix time
- * @param revokedAtMillis Unix time of its end; 0 while it is good
- * @param role what may be done with it; empty for what its account may, as of keys from before they
- *     had roles
+ * @param revokedAtMillis Unix time of revocation; 0 while the key is active
+ * @param role the key's role; empty to inherit the account's, as keys from releases without key
+ *     roles do
  */
 public record ApiKey(
         String id,
@@ -23,10 +23,9 @@ public record ApiKey(
         long createdAtMillis,
         long revokedAtMillis,
         Optional<Role> role) {
-    /** Characters of a label. */
-    public static final int MAX_LABEL = 80;
+    public static final int MAX_LABEL_CHARS = 80;
 
-    /** A key that may do what its account may. */
+    /** Creates a key that inherits its account's role. */
     public ApiKey(
             String id,
             String hash,
@@ -37,17 +36,17 @@ public record ApiKey(
         this(id, hash, accountId, label, createdAtMillis, revokedAtMillis, Optional.empty());
     }
 
-    /** What may be done with it. */
+    /** The key's effective role. */
     public Role roleFor(Account account) {
         return role.orElse(account.role());
     }
 
-    /** Whether it is good. */
-    public boolean good() {
+    /** Whether the key has not been revoked. */
+    public boolean isActive() {
         return revokedAtMillis == 0;
     }
 
-    /** The same, ended. */
+    /** Returns a revoked copy. */
     public ApiKey revoked(long atMillis) {
         return new ApiKey(id, hash, accountId, label, createdAtMillis, atMillis, role);
     }

@@ -3,33 +3,35 @@ package coop.sahkar.governance;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 
 /**
- * What the co-operative allows: every limit that members may change without a new release. All
- * numbers are whole; a policy that cannot work is refused when it is made.
+ * The pool-wide limits that members can change without a new release. All values are integers, and
+ * the constructor rejects an unworkable policy.
  *
- * @param maxSessionPositions most positions of one session, prompt and answer together
- * @param maxConcurrentGenerations generations one coordinator runs at once
- * @param defaultAnswerTokens most tokens of an answer whose caller set no length: room for it is
- *     held in every stage as long as the generation runs, so a small number lets more run at once
- * @param ticketLifetimeMillis how long a session ticket lets its bearer in
- * @param leaseMillis a worker not heard of for this long is taken for lost
+ * @param maxSessionPositions the maximum length of a session, prompt and completion together
+ * @param maxConcurrentGenerations the generations that one coordinator runs concurrently
+ * @param defaultMaxTokens the output limit if a request sets none ({@code default_answer_tokens}).
+ *     Every stage reserves KV cache for it during the generation, so a small value allows more
+ *     concurrency
+ * @param ticketLifetimeMillis how long a session ticket is valid
+ * @param leaseMillis a worker that is silent for this long counts as lost
  * @param reportIntervalMillis how often workers report; at most half the lease
- * @param detachGraceMillis how long a worker whose stream broke keeps its place in the placement
- * @param kvPositions positions every shard's KV cache should hold, where memory allows
- * @param minKvPositions fewest positions worth placing a model for
- * @param relayBytesPerSecond most that one coordinator relays to and from one worker, in bytes
- * @param maxWaitingGenerations requests that one coordinator lets wait for room; 0: none waits
- * @param maxWaitMillis how long a request may wait for room before it is refused
- * @param restingSessionMillis how long workers may keep the KV of a finished chat, so that its next
- *     turn starts where it ended; 0: it is freed when the answer is complete
- * @param withdrawalNoticeSeconds how long before a model goes its users are told at least
- * @param auditIntervalMillis about how often the answers of one worker are compared with those of
- *     others; 0: never
- * @param ledger what tokens cost, and how they weigh
+ * @param detachGraceMillis how long a worker with a broken control stream stays in the placement
+ * @param kvPositions the target KV cache size of every shard, if memory allows
+ * @param minKvPositions the smallest KV cache for which a model is placed
+ * @param relayBytesPerSecond the bandwidth limit of one coordinator's relay to and from one worker
+ * @param maxWaitingGenerations the requests that one coordinator queues for capacity; 0 disables
+ *     queueing
+ * @param maxWaitMillis how long a request may be queued before it is rejected
+ * @param prefixCacheMillis how long workers may keep a finished chat's KV cache for its next turn
+ *     ({@code resting_session_millis}); 0 frees it on completion
+ * @param withdrawalNoticeSeconds the minimum notice that users get before a model is withdrawn
+ * @param auditIntervalMillis the approximate interval at which a worker's output is compared with
+ *     that of others; 0 disables audits
+ * @param ledger token prices and scheduling weights
  */
 public record Policy(
         int maxSessionPositions,
         int maxConcurrentGenerations,
-        int defaultAnswerTokens,
+        int defaultMaxTokens,
         int ticketLifetimeMillis,
         int leaseMillis,
         int reportIntervalMillis,
@@ -39,16 +41,16 @@ public record Policy(
         int relayBytesPerSecond,
         int maxWaitingGenerations,
         int maxWaitMillis,
-        int restingSessionMillis,
+        int prefixCacheMillis,
         int withdrawalNoticeSeconds,
         int auditIntervalMillis,
         LedgerPolicy ledger) {
 
     /**
-     * What a pool's log begins with, whatever its age: replicas must agree on it, so it never
-     * changes.
+     * The policy at the start of every pool's log, in any release. Replicas must agree on it, so it
+     * must never change.
      */
-    public static final Policy FIRST =
+    public static final Policy INITIAL =
             new Policy(
                     8192,
                     64,
@@ -67,46 +69,45 @@ public record Policy(
                     60_000,
                     LedgerPolicy.DEFAULT);
 
-    /** The policy of a new pool: agents that write code begin with some ten thousand tokens. */
-    public static final Policy DEFAULT = FIRST.withSessionPositions(32_768);
+    /** The policy of a new pool. Coding agents start with prompts of some ten thousand tokens. */
+    public static final Policy DEFAULT = INITIAL.withSessionPositions(32_768);
 
     private static final int MAX_POSITIONS = 1 << 20;
     private static final int MAX_GENERATIONS = 1 << 16;
     private static final int MIN_RELAY_BYTES = 1 << 16;
     private static final int MAX_RELAY_BYTES = 1 << 30;
     private static final int MAX_MILLIS = 24 * 60 * 60 * 1000;
-    private static final int MAX_RESTING_MILLIS = 10 * 60 * 1000;
+    private static final int MAX_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
     private static final int MAX_NOTICE_SECONDS = 90 * 24 * 60 * 60;
 
     /**
-     * Checks the numbers.
+     * Validates the values.
      *
-     * @throws IllegalArgumentException in a sentence that names the number at fault
+     * @throws IllegalArgumentException naming the setting that is out of range
      */
     public Policy {
-        within("max_session_positions", maxSessionPositions, 1, MAX_POSITIONS);
-        within("max_concurrent_generations", maxConcurrentGenerations, 1, MAX_GENERATIONS);
-        within("default_answer_tokens", defaultAnswerTokens, 1, MAX_POSITIONS);
-        within("ticket_lifetime_millis", ticketLifetimeMillis, 1000, MAX_MILLIS);
-        within("lease_millis", leaseMillis, 500, MAX_MILLIS);
-        within("report_interval_millis", reportIntervalMillis, 50, leaseMillis / 2);
-        within("detach_grace_millis", detachGraceMillis, 0, leaseMillis);
-        within("kv_positions", kvPositions, 1, MAX_POSITIONS);
-        within("min_kv_positions", minKvPositions, 1, kvPositions);
-        within("relay_bytes_per_second", relayBytesPerSecond, MIN_RELAY_BYTES, MAX_RELAY_BYTES);
-        within("max_waiting_generations", maxWaitingGenerations, 0, MAX_GENERATIONS);
-        within("max_wait_millis", maxWaitMillis, 0, MAX_MILLIS);
-        within("resting_session_millis", restingSessionMillis, 0, MAX_RESTING_MILLIS);
-        within("withdrawal_notice_seconds", withdrawalNoticeSeconds, 0, MAX_NOTICE_SECONDS);
-        within("audit_interval_millis", auditIntervalMillis, 0, MAX_MILLIS);
+        checkRange("max_session_positions", maxSessionPositions, 1, MAX_POSITIONS);
+        checkRange("max_concurrent_generations", maxConcurrentGenerations, 1, MAX_GENERATIONS);
+        checkRange("default_answer_tokens", defaultMaxTokens, 1, MAX_POSITIONS);
+        checkRange("ticket_lifetime_millis", ticketLifetimeMillis, 1000, MAX_MILLIS);
+        checkRange("lease_millis", leaseMillis, 500, MAX_MILLIS);
+        checkRange("report_interval_millis", reportIntervalMillis, 50, leaseMillis / 2);
+        checkRange("detach_grace_millis", detachGraceMillis, 0, leaseMillis);
+        checkRange("kv_positions", kvPositions, 1, MAX_POSITIONS);
+        checkRange("min_kv_positions", minKvPositions, 1, kvPositions);
+        checkRange("relay_bytes_per_second", relayBytesPerSecond, MIN_RELAY_BYTES, MAX_RELAY_BYTES);
+        checkRange("max_waiting_generations", maxWaitingGenerations, 0, MAX_GENERATIONS);
+        checkRange("max_wait_millis", maxWaitMillis, 0, MAX_MILLIS);
+        checkRange("resting_session_millis", prefixCacheMillis, 0, MAX_PREFIX_CACHE_MILLIS);
+        checkRange("withdrawal_notice_seconds", withdrawalNoticeSeconds, 0, MAX_NOTICE_SECONDS);
+        checkRange("audit_interval_millis", auditIntervalMillis, 0, MAX_MILLIS);
     }
 
-    /** The same, with sessions of another length. */
     private Policy withSessionPositions(int positions) {
         return new Policy(
                 positions,
                 maxConcurrentGenerations,
-                defaultAnswerTokens,
+                defaultMaxTokens,
                 ticketLifetimeMillis,
                 leaseMillis,
                 reportIntervalMillis,
@@ -116,18 +117,18 @@ public record Policy(
                 relayBytesPerSecond,
                 maxWaitingGenerations,
                 maxWaitMillis,
-                restingSessionMillis,
+                prefixCacheMillis,
                 withdrawalNoticeSeconds,
                 auditIntervalMillis,
                 ledger);
     }
 
-    /** The same, with another size of KV caches. */
+    /** Returns a copy with another KV cache size, lowering the minimum to match if necessary. */
     public Policy withKvPositions(int positions) {
         return new Policy(
                 maxSessionPositions,
                 maxConcurrentGenerations,
-                defaultAnswerTokens,
+                defaultMaxTokens,
                 ticketLifetimeMillis,
                 leaseMillis,
                 reportIntervalMillis,
@@ -137,18 +138,18 @@ public record Policy(
                 relayBytesPerSecond,
                 maxWaitingGenerations,
                 maxWaitMillis,
-                restingSessionMillis,
+                prefixCacheMillis,
                 withdrawalNoticeSeconds,
                 auditIntervalMillis,
                 ledger);
     }
 
-    /** The same, with finished chats kept for another time; 0: not at all. */
-    public Policy withRestingSessions(int millis) {
+    /** Returns a copy with another prefix cache lifetime; 0 disables the cache. */
+    public Policy withPrefixCacheMillis(int millis) {
         return new Policy(
                 maxSessionPositions,
                 maxConcurrentGenerations,
-                defaultAnswerTokens,
+                defaultMaxTokens,
                 ticketLifetimeMillis,
                 leaseMillis,
                 reportIntervalMillis,
@@ -164,11 +165,11 @@ public record Policy(
                 ledger);
     }
 
-    private static void within(String name, int value, int least, int most) {
-        if (value < least || value > most) {
+    private static void checkRange(String name, int value, int min, int max) {
+        if (value < min || value > max) {
             throw new IllegalArgumentException(
                     "policy: %s is %s but must lie between %s and %s"
-                            .formatted(name, value, least, most));
+                            .formatted(name, value, min, max));
         }
     }
 }

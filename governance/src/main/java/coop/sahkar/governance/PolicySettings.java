@@ -10,13 +10,13 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * The policy as names and values, for people: {@code anonymous=off}, {@code
- * tiers.member.requests_per_minute=60}, {@code pool.max_wait_millis=10000}, {@code
- * ledger.answer_price_micros=10}; a tier is removed by {@code tiers.NAME=none}.
+ * The policy as user-facing settings, such as {@code anonymous=off}, {@code
+ * tiers.member.requests_per_minute=60}, {@code pool.max_wait_millis=10000} and {@code
+ * ledger.answer_price_micros=10}. {@code tiers.NAME=none} removes a tier.
  *
- * @param policy the pool's numbers, and the ledger's
- * @param access who may ask, and how much
- * @param votes how members decide about all this
+ * @param policy the pool and ledger limits
+ * @param access the access policy and rate limits
+ * @param votes the rules for voting on these settings
  */
 public record PolicySettings(Policy policy, AccessPolicy access, VotingRules votes) {
     private static final String POOL = "pool.";
@@ -27,9 +27,10 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static final String ANONYMOUS = "anonymous";
     private static final String MEMBERS_INVITE = "members_invite";
     private static final String NONE = "none";
-    private static final Set<String> ON_OR_OFF = Set.of(ANONYMOUS, MEMBERS_INVITE, MEMBERS_DECIDE);
+    private static final Set<String> BOOLEAN_SETTINGS =
+            Set.of(ANONYMOUS, MEMBERS_INVITE, MEMBERS_DECIDE);
 
-    /** Every setting in force, in an order that suits a reader. */
+    /** All current settings, in display order. */
     public Map<String, String> all() {
         Map<String, String> all = new LinkedHashMap<>();
         all.put(ANONYMOUS, access.anonymous() ? "on" : "off");
@@ -37,74 +38,76 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         access.tiers()
                 .values()
                 .forEach(tier ->
-                        numbers(tier)
+                        toMap(tier)
                                 .forEach((name, value) ->
                                         all.put(
                                                 TIERS + tier.name() + "." + name,
                                                 Long.toString(value))));
-        numbers(policy).forEach((name, value) -> all.put(POOL + name, Integer.toString(value)));
-        numbers(policy.ledger())
+        toMap(policy).forEach((name, value) -> all.put(POOL + name, Integer.toString(value)));
+        toMap(policy.ledger())
                 .forEach((name, value) -> all.put(LEDGER + name, Long.toString(value)));
         all.put(MEMBERS_DECIDE, votes.membersDecide() ? "on" : "off");
-        numbers(votes).forEach((name, value) -> all.put(VOTES + name, Integer.toString(value)));
+        toMap(votes).forEach((name, value) -> all.put(VOTES + name, Integer.toString(value)));
         return all;
     }
 
     /**
-     * A value as {@link #with} takes it, from how people write it: {@code OFF}, {@code 30 s},
-     * {@code 16MB} or {@code 2,000,000}. What cannot be read stays as it is, and {@code with} says
-     * why. Logs keep the result only: all coordinators, of whichever release, read that alike.
+     * Converts user input such as {@code OFF}, {@code 30 s}, {@code 16MB} or {@code 2,000,000} to
+     * the form that {@link #with} takes. Unparsable input is returned unchanged, for {@code with}
+     * to report. Only the normalized form is replicated, so that coordinators of all releases parse
+     * it identically.
      */
-    public static String plain(String name, String written) {
-        String value = written.strip();
-        if (ON_OR_OFF.contains(name)) {
-            return SettingParser.yesOrNo(value).map(on -> on ? "on" : "off").orElse(value);
+    public static String normalize(String name, String text) {
+        String value = text.strip();
+        if (BOOLEAN_SETTINGS.contains(name)) {
+            return SettingParser.parseBoolean(value).map(on -> on ? "on" : "off").orElse(value);
         }
         if (value.equalsIgnoreCase(NONE)) {
             return NONE;
         }
-        OptionalLong number = SettingParser.number(value);
+        OptionalLong number = SettingParser.parseLong(value);
         if (number.isEmpty()) {
-            number = inUnit(name, value);
+            number = parseWithUnit(name, value);
         }
         return number.isPresent() ? Long.toString(number.getAsLong()) : value;
     }
 
-    private static OptionalLong inUnit(String name, String value) {
+    private static OptionalLong parseWithUnit(String name, String value) {
         if (name.endsWith("_bytes_per_second")) {
-            return SettingParser.bytes(value);
+            return SettingParser.parseBytes(value);
         }
-        OptionalLong span = SettingParser.millis(value);
+        OptionalLong millis = SettingParser.parseMillis(value);
         long unit = name.endsWith("_minutes") ? 60_000 : name.endsWith("_seconds") ? 1_000 : 1;
-        boolean whole = name.matches(".*_(millis|seconds|minutes)") && span.orElse(1) % unit == 0;
-        return whole && span.isPresent()
-                ? OptionalLong.of(span.getAsLong() / unit)
+        boolean convertible =
+                name.matches(".*_(millis|seconds|minutes)") && millis.orElse(1) % unit == 0;
+        return convertible && millis.isPresent()
+                ? OptionalLong.of(millis.getAsLong() / unit)
                 : OptionalLong.empty();
     }
 
     /**
-     * The same with one setting changed.
+     * Returns a copy with one setting changed.
      *
-     * @throws IllegalArgumentException in a sentence, if there is no such setting or the value is
-     *     not for it
+     * @throws IllegalArgumentException if the setting is unknown or the value is invalid
      */
     public PolicySettings with(String name, String value) {
         if (name.equals(ANONYMOUS)) {
-            AccessPolicy other =
-                    new AccessPolicy(onOff(name, value), access.membersInvite(), access.tiers());
-            return new PolicySettings(policy, other, votes);
+            AccessPolicy updated =
+                    new AccessPolicy(
+                            parseBoolean(name, value), access.membersInvite(), access.tiers());
+            return new PolicySettings(policy, updated, votes);
         }
         if (name.equals(MEMBERS_INVITE)) {
-            AccessPolicy other =
-                    new AccessPolicy(access.anonymous(), onOff(name, value), access.tiers());
-            return new PolicySettings(policy, other, votes);
+            AccessPolicy updated =
+                    new AccessPolicy(access.anonymous(), parseBoolean(name, value), access.tiers());
+            return new PolicySettings(policy, updated, votes);
         }
         if (name.startsWith(POOL)) {
-            return new PolicySettings(withNumber(name, value), access, votes);
+            return new PolicySettings(withPoolValue(name, value), access, votes);
         }
         if (name.startsWith(LEDGER)) {
-            LedgerPolicy ledger = withLedgerNumber(name, value);
-            return new PolicySettings(policy(numbers(policy), ledger), access, votes);
+            LedgerPolicy ledger = withLedgerValue(name, value);
+            return new PolicySettings(policy(toMap(policy), ledger), access, votes);
         }
         if (name.startsWith(TIERS)) {
             return new PolicySettings(policy, withTier(name, value), votes);
@@ -112,46 +115,46 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         if (name.startsWith(VOTES)) {
             return new PolicySettings(policy, access, withVotes(name, value));
         }
-        throw unknown(name);
+        throw unknownSetting(name);
     }
 
-    private Policy withNumber(String name, String value) {
-        Map<String, Integer> numbers = numbers(policy);
-        String number = name.substring(POOL.length());
-        if (!numbers.containsKey(number)) {
-            throw unknown(name);
+    private Policy withPoolValue(String name, String value) {
+        Map<String, Integer> numbers = toMap(policy);
+        String key = name.substring(POOL.length());
+        if (!numbers.containsKey(key)) {
+            throw unknownSetting(name);
         }
-        numbers.put(number, Math.toIntExact(number(name, value, Integer.MAX_VALUE)));
+        numbers.put(key, Math.toIntExact(parseNumber(name, value, Integer.MAX_VALUE)));
         return policy(numbers, policy.ledger());
     }
 
-    private LedgerPolicy withLedgerNumber(String name, String value) {
-        Map<String, Long> numbers = numbers(policy.ledger());
-        String number = name.substring(LEDGER.length());
-        if (!numbers.containsKey(number)) {
-            throw unknown(name);
+    private LedgerPolicy withLedgerValue(String name, String value) {
+        Map<String, Long> numbers = toMap(policy.ledger());
+        String key = name.substring(LEDGER.length());
+        if (!numbers.containsKey(key)) {
+            throw unknownSetting(name);
         }
-        numbers.put(number, number(name, value, Long.MAX_VALUE));
+        numbers.put(key, parseNumber(name, value, Long.MAX_VALUE));
         return ledger(numbers);
     }
 
     private VotingRules withVotes(String name, String value) {
-        Map<String, Integer> numbers = numbers(votes);
+        Map<String, Integer> numbers = toMap(votes);
         boolean membersDecide = votes.membersDecide();
         if (name.equals(MEMBERS_DECIDE)) {
-            membersDecide = onOff(name, value);
+            membersDecide = parseBoolean(name, value);
         } else if (numbers.containsKey(name.substring(VOTES.length()))) {
             numbers.put(
                     name.substring(VOTES.length()),
-                    Math.toIntExact(number(name, value, Integer.MAX_VALUE)));
+                    Math.toIntExact(parseNumber(name, value, Integer.MAX_VALUE)));
         } else {
-            throw unknown(name);
+            throw unknownSetting(name);
         }
         int[] n = numbers.values().stream().mapToInt(Integer::intValue).toArray();
         return new VotingRules(membersDecide, n[0], n[1], n[2]);
     }
 
-    private static Map<String, Integer> numbers(VotingRules v) {
+    private static Map<String, Integer> toMap(VotingRules v) {
         Map<String, Integer> numbers = new LinkedHashMap<>();
         numbers.put("open_minutes", v.openMinutes());
         numbers.put("quorum_percent", v.quorumPercent());
@@ -161,60 +164,60 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
 
     private AccessPolicy withTier(String name, String value) {
         SortedMap<String, Tier> tiers = new TreeMap<>(access.tiers());
-        String[] words = name.substring(TIERS.length()).split("\\.", -1);
-        if (words.length == 1 && value.equals(NONE)) {
-            if (tiers.remove(words[0]) == null) {
-                throw new IllegalArgumentException("there is no tier %s".formatted(words[0]));
+        String[] parts = name.substring(TIERS.length()).split("\\.", -1);
+        if (parts.length == 1 && value.equals(NONE)) {
+            if (tiers.remove(parts[0]) == null) {
+                throw new IllegalArgumentException("there is no tier %s".formatted(parts[0]));
             }
             return new AccessPolicy(access.anonymous(), access.membersInvite(), tiers);
         }
-        if (words.length != 2) {
-            throw unknown(name);
+        if (parts.length != 2) {
+            throw unknownSetting(name);
         }
-        Tier before = tiers.getOrDefault(words[0], Tier.unlimited(words[0]));
-        Map<String, Long> numbers = numbers(before);
-        if (!numbers.containsKey(words[1])) {
-            throw unknown(name);
+        Tier before = tiers.getOrDefault(parts[0], Tier.unlimited(parts[0]));
+        Map<String, Long> numbers = toMap(before);
+        if (!numbers.containsKey(parts[1])) {
+            throw unknownSetting(name);
         }
-        numbers.put(words[1], value.equals(NONE) ? 0 : number(name, value, Long.MAX_VALUE));
-        tiers.put(words[0], tier(words[0], numbers));
+        numbers.put(parts[1], value.equals(NONE) ? 0 : parseNumber(name, value, Long.MAX_VALUE));
+        tiers.put(parts[0], tier(parts[0], numbers));
         return new AccessPolicy(access.anonymous(), access.membersInvite(), tiers);
     }
 
-    private static boolean onOff(String name, String value) {
+    private static boolean parseBoolean(String name, String value) {
         return switch (value) {
             case "on", "true", "yes" -> true;
             case "off", "false", "no" -> false;
             default ->
                     throw new IllegalArgumentException(
-                            "%s is on or off, not '%s'".formatted(name, shown(value)));
+                            "%s is on or off, not '%s'".formatted(name, truncate(value)));
         };
     }
 
-    private static long number(String name, String value, long most) {
+    private static long parseNumber(String name, String value, long max) {
         try {
             long number = Long.parseLong(value);
-            if (number >= 0 && number <= most) {
+            if (number >= 0 && number <= max) {
                 return number;
             }
-        } catch (NumberFormatException notOne) {
+        } catch (NumberFormatException e) {
             throw new IllegalArgumentException(
-                    "%s is a whole number, not '%s'".formatted(name, shown(value)), notOne);
+                    "%s is a whole number, not '%s'".formatted(name, truncate(value)), e);
         }
         throw new IllegalArgumentException(
-                "%s lies between 0 and %s, %s does not".formatted(name, most, value));
+                "%s lies between 0 and %s, %s does not".formatted(name, max, value));
     }
 
-    private static String shown(String text) {
+    private static String truncate(String text) {
         return text.substring(0, Math.min(text.length(), 40));
     }
 
-    private static IllegalArgumentException unknown(String name) {
+    private static IllegalArgumentException unknownSetting(String name) {
         return new IllegalArgumentException(
-                "there is no setting '%s'; 'sahkar policy' lists them".formatted(shown(name)));
+                "there is no setting '%s'; 'sahkar policy' lists them".formatted(truncate(name)));
     }
 
-    private static Map<String, Long> numbers(Tier tier) {
+    private static Map<String, Long> toMap(Tier tier) {
         Map<String, Long> numbers = new LinkedHashMap<>();
         numbers.put("requests_per_minute", (long) tier.requestsPerMinute());
         numbers.put("tokens_per_minute", (long) tier.tokensPerMinute());
@@ -227,23 +230,23 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static Tier tier(String name, Map<String, Long> numbers) {
         return new Tier(
                 name,
-                whole(numbers, "requests_per_minute"),
-                whole(numbers, "tokens_per_minute"),
+                clampedInt(numbers, "requests_per_minute"),
+                clampedInt(numbers, "tokens_per_minute"),
                 numbers.getOrDefault("tokens_per_day", 0L),
-                whole(numbers, "concurrent_sessions"),
-                whole(numbers, "context_tokens"));
+                clampedInt(numbers, "concurrent_sessions"),
+                clampedInt(numbers, "context_tokens"));
     }
 
-    /** What is too large for an int is too large for whoever takes it, who then says so. */
-    private static int whole(Map<String, Long> numbers, String name) {
+    /** Clamps to the int range; the consumer's own range check then rejects the value. */
+    private static int clampedInt(Map<String, Long> numbers, String name) {
         return (int) Math.min(Integer.MAX_VALUE, numbers.getOrDefault(name, 0L));
     }
 
-    private static Map<String, Integer> numbers(Policy p) {
+    private static Map<String, Integer> toMap(Policy p) {
         Map<String, Integer> numbers = new LinkedHashMap<>();
         numbers.put("max_session_positions", p.maxSessionPositions());
         numbers.put("max_concurrent_generations", p.maxConcurrentGenerations());
-        numbers.put("default_answer_tokens", p.defaultAnswerTokens());
+        numbers.put("default_answer_tokens", p.defaultMaxTokens());
         numbers.put("ticket_lifetime_millis", p.ticketLifetimeMillis());
         numbers.put("lease_millis", p.leaseMillis());
         numbers.put("report_interval_millis", p.reportIntervalMillis());
@@ -253,7 +256,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         numbers.put("relay_bytes_per_second", p.relayBytesPerSecond());
         numbers.put("max_waiting_generations", p.maxWaitingGenerations());
         numbers.put("max_wait_millis", p.maxWaitMillis());
-        numbers.put("resting_session_millis", p.restingSessionMillis());
+        numbers.put("resting_session_millis", p.prefixCacheMillis());
         numbers.put("withdrawal_notice_seconds", p.withdrawalNoticeSeconds());
         numbers.put("audit_interval_millis", p.auditIntervalMillis());
         return numbers;
@@ -266,26 +269,26 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                 n[13], n[14], ledger);
     }
 
-    private static Map<String, Long> numbers(LedgerPolicy p) {
+    private static Map<String, Long> toMap(LedgerPolicy p) {
         Map<String, Long> numbers = new LinkedHashMap<>();
         numbers.put("prompt_price_micros", (long) p.promptPriceMicros());
-        numbers.put("answer_price_micros", (long) p.answerPriceMicros());
+        numbers.put("answer_price_micros", (long) p.completionPriceMicros());
         numbers.put("usage_interval_millis", (long) p.usageIntervalMillis());
         numbers.put("half_life_millis", p.halfLifeMillis());
-        numbers.put("floor_weight", (long) p.floorWeight());
-        numbers.put("most_weight", (long) p.mostWeight());
-        numbers.put("steady_micros", p.steadyMicros());
+        numbers.put("floor_weight", (long) p.minWeight());
+        numbers.put("most_weight", (long) p.maxWeight());
+        numbers.put("steady_micros", p.halfWeightMicros());
         return numbers;
     }
 
     private static LedgerPolicy ledger(Map<String, Long> numbers) {
         return new LedgerPolicy(
-                whole(numbers, "prompt_price_micros"),
-                whole(numbers, "answer_price_micros"),
-                whole(numbers, "usage_interval_millis"),
+                clampedInt(numbers, "prompt_price_micros"),
+                clampedInt(numbers, "answer_price_micros"),
+                clampedInt(numbers, "usage_interval_millis"),
                 numbers.getOrDefault("half_life_millis", 0L),
-                whole(numbers, "floor_weight"),
-                whole(numbers, "most_weight"),
+                clampedInt(numbers, "floor_weight"),
+                clampedInt(numbers, "most_weight"),
                 numbers.getOrDefault("steady_micros", 0L));
     }
 }

@@ -3,24 +3,23 @@ package coop.sahkar.governance;
 import java.util.Locale;
 import java.util.Optional;
 
-/** What an account may do beyond asking for answers, which each may. */
+/** The permissions of an account or API key. Every role may request completions. */
 public enum Role {
-    /** Runs the pool: makes and ends everybody's keys, changes the policy, sees all usage. */
+    /** Administers the pool: creates and revokes any key, changes the policy and sees all usage. */
     OPERATOR,
-    /** A person: makes, lists and ends keys of the own account, sees the own usage. */
+    /** A person: creates, lists and revokes their own keys and sees their own usage. */
     MEMBER,
-    /** A program with a key that somebody gave it: asks for answers, and that is all. */
+    /** A program that may only request completions. */
     SERVICE;
 
-    /** As people write it. */
-    public String word() {
+    /** The lower-case name that users type. */
+    public String label() {
         return name().toLowerCase(Locale.ROOT);
     }
 
-    /** The role of this name, if there is one. */
-    public static Optional<Role> named(String word) {
+    public static Optional<Role> fromLabel(String label) {
         for (Role role : values()) {
-            if (role.word().equals(word)) {
+            if (role.label().equals(label)) {
                 return Optional.of(role);
             }
         }

@@ -6,9 +6,9 @@ import java.util.OptionalLong;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Values as people write them where they set something; empty for what is none. */
+/** Parses setting values as users type them. Each method returns empty for invalid input. */
 public final class SettingParser {
-    private static final Pattern SPAN =
+    private static final Pattern DURATION =
             Pattern.compile(
                     "(\\d{1,6})\\s*(ms|s|m|h|d|sec(?:ond)?s?|min(?:ute)?s?|hours?|days?)",
                     Pattern.CASE_INSENSITIVE);
@@ -26,8 +26,8 @@ public final class SettingParser {
     private SettingParser() {}
 
     /** Reads {@code on}, {@code Yes}, {@code TRUE} or {@code 1}, and their opposites. */
-    public static Optional<Boolean> yesOrNo(String text) {
-        return switch (plain(text).toLowerCase(Locale.ROOT)) {
+    public static Optional<Boolean> parseBoolean(String text) {
+        return switch (stripSpaces(text).toLowerCase(Locale.ROOT)) {
             case "true", "yes", "on", "1" -> Optional.of(true);
             case "false", "no", "off", "0" -> Optional.of(false);
             default -> Optional.empty();
@@ -35,12 +35,12 @@ public final class SettingParser {
     }
 
     /** Reads {@code 500ms}, {@code 30s}, {@code 10 min}, {@code 12h} or {@code 7 days}. */
-    public static OptionalLong millis(String text) {
-        Matcher span = SPAN.matcher(plain(text));
-        if (!span.matches()) {
+    public static OptionalLong parseMillis(String text) {
+        Matcher duration = DURATION.matcher(stripSpaces(text));
+        if (!duration.matches()) {
             return OptionalLong.empty();
         }
-        String unit = span.group(2).toLowerCase(Locale.ROOT);
+        String unit = duration.group(2).toLowerCase(Locale.ROOT);
         long millis =
                 switch (unit.equals("ms") ? "" : unit.substring(0, 1)) {
                     case "" -> 1;
@@ -49,12 +49,12 @@ public final class SettingParser {
                     case "h" -> 60 * 60 * 1_000;
                     default -> 24 * 60 * 60 * 1_000;
                 };
-        return OptionalLong.of(Long.parseLong(span.group(1)) * millis);
+        return OptionalLong.of(Long.parseLong(duration.group(1)) * millis);
     }
 
     /** Reads {@code 8G}, {@code 512M}, {@code 1.5GiB}, {@code 1,5 GB} or plain bytes. */
-    public static OptionalLong bytes(String text) {
-        Matcher size = SIZE.matcher(plain(text));
+    public static OptionalLong parseBytes(String text) {
+        Matcher size = SIZE.matcher(stripSpaces(text));
         if (!size.matches()) {
             return OptionalLong.empty();
         }
@@ -66,18 +66,18 @@ public final class SettingParser {
         return OptionalLong.of((long) (number * Math.pow(1024, unit + 1)));
     }
 
-    /** Reads a whole number, of digits in groups perhaps. */
-    public static OptionalLong number(String text) {
-        String written = plain(text);
+    /** Reads an integer, optionally with digit group separators. */
+    public static OptionalLong parseLong(String text) {
+        String stripped = stripSpaces(text);
         String digits =
-                GROUPED.matcher(written).matches() ? written.replaceAll("\\D", "") : written;
+                GROUPED.matcher(stripped).matches() ? stripped.replaceAll("\\D", "") : stripped;
         return digits.matches("-?\\d{1,18}")
                 ? OptionalLong.of(Long.parseLong(digits))
                 : OptionalLong.empty();
     }
 
-    /** Without spaces around it; those that word processors and web pages use are spaces, too. */
-    private static String plain(String text) {
+    /** Strips surrounding whitespace, treating non-breaking spaces from pasted text as spaces. */
+    private static String stripSpaces(String text) {
         return text.replaceAll("[\\u00A0\\u202F]", " ").strip();
     }
 }

@@ -1,14 +1,14 @@
 package coop.sahkar.governance;
 
 /**
- * The limits that each account of a tier is held to. 0 stands for no limit.
+ * The rate limits of each account in a tier; 0 means unlimited.
  *
  * @param name lower-case letters, digits and dashes
  * @param requestsPerMinute requests in any minute
- * @param tokensPerMinute tokens of prompts and answers in any minute
- * @param tokensPerDay tokens of prompts and answers from midnight to midnight (UTC)
- * @param concurrentSessions answers under way at once
- * @param contextTokens tokens of one prompt and its answer
+ * @param tokensPerMinute prompt and completion tokens in any minute
+ * @param tokensPerDay prompt and completion tokens per UTC day
+ * @param concurrentSessions concurrent generations
+ * @param contextTokens prompt and completion tokens of one request
  */
 public record Tier(
         String name,
@@ -24,32 +24,31 @@ public record Tier(
     private static final int MAX_CONTEXT = 1 << 20;
 
     /**
-     * Checks the numbers.
+     * Validates the values.
      *
-     * @throws IllegalArgumentException in a sentence that names what is at fault
+     * @throws IllegalArgumentException naming the invalid value
      */
     public Tier {
         if (!name.matches("[a-z][a-z0-9-]{0,31}")) {
             throw new IllegalArgumentException(
                     "a tier's name is 1 to 32 lower-case letters, digits and dashes");
         }
-        within(name, "requests_per_minute", requestsPerMinute, MAX_PER_MINUTE);
-        within(name, "tokens_per_minute", tokensPerMinute, MAX_PER_MINUTE);
-        within(name, "tokens_per_day", tokensPerDay, MAX_PER_DAY);
-        within(name, "concurrent_sessions", concurrentSessions, MAX_SESSIONS);
-        within(name, "context_tokens", contextTokens, MAX_CONTEXT);
+        checkRange(name, "requests_per_minute", requestsPerMinute, MAX_PER_MINUTE);
+        checkRange(name, "tokens_per_minute", tokensPerMinute, MAX_PER_MINUTE);
+        checkRange(name, "tokens_per_day", tokensPerDay, MAX_PER_DAY);
+        checkRange(name, "concurrent_sessions", concurrentSessions, MAX_SESSIONS);
+        checkRange(name, "context_tokens", contextTokens, MAX_CONTEXT);
     }
 
-    /** A tier that limits nothing. */
     public static Tier unlimited(String name) {
         return new Tier(name, 0, 0, 0, 0, 0);
     }
 
-    private static void within(String tier, String name, long value, long most) {
-        if (value < 0 || value > most) {
+    private static void checkRange(String tier, String name, long value, long max) {
+        if (value < 0 || value > max) {
             throw new IllegalArgumentException(
                     "tiers.%s.%s is %s but must lie between 0 (no limit) and %s"
-                            .formatted(tier, name, value, most));
+                            .formatted(tier, name, value, max));
         }
     }
 }

@@ -1,4 +1,4 @@
-/** The co-operative's own rules: what its members have agreed on. Pure values and functions. */
+/** The co-operative's rules: policy, accounts and rate limits. Pure values and functions. */
 @NullMarked
 package coop.sahkar.governance;
 

@@ -77,14 +77,14 @@ class PolicySettingsTest {
                     pool.max_wait_millis            | soon        | soon
                     """)
     void valuesAreReadAsPeopleWriteThem(String name, String written, String plain) {
-        assertThat(PolicySettings.plain(name, written)).isEqualTo(plain);
+        assertThat(PolicySettings.normalize(name, written)).isEqualTo(plain);
     }
 
     @Test
     void whatIsShownIsPlain() {
         OTHER.all()
                 .forEach((name, value) ->
-                        assertThat(PolicySettings.plain(name, value)).isEqualTo(value));
+                        assertThat(PolicySettings.normalize(name, value)).isEqualTo(value));
     }
 
     @ParameterizedTest

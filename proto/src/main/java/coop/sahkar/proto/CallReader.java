@@ -6,44 +6,44 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Tells calls of functions from the text of an answer, as it comes. What only looks like a call, or
- * names a function that nobody offered, is text. Owned by whoever writes the answer.
+ * A streaming parser that separates tool calls from the text of a completion. Output that only
+ * resembles a call, or names a tool that was not offered, is treated as text. Not thread-safe.
  */
 @SuppressWarnings("JdkObsolete") // hitEnd: the text is a stream
 public final class CallReader {
-    /** What an answer consists of. */
+    /** A parsed piece of a completion. */
     public sealed interface Part {
         /** Text to show. */
         record Text(String text) implements Part {}
 
-        /** A call of a function begins. */
+        /** The start of a tool call. */
         record Begun(int index, String name) implements Part {}
 
-        /** More of its arguments. */
+        /** The next fragment of a call's JSON arguments. */
         record Arguments(int index, String more) implements Part {}
 
-        /** The arguments are complete. */
+        /** The end of a call's arguments. */
         record Ended(int index) implements Part {}
     }
 
     private enum State {
         /** In text, in which a call may begin. */
         TEXT,
-        /** Behind what opens a call, before its arguments. */
+        /** After a call's opening marker, before its arguments. */
         HEADER,
         /** In the arguments. */
         ARGUMENTS,
-        /** Behind the arguments, within the call. */
-        REST,
-        /** Behind a call. */
-        BEHIND,
-        /** In text in which only a marker can begin a call. */
+        /** After the arguments, still inside the call. */
+        TRAILER,
+        /** After a call. */
+        AFTER_CALL,
+        /** In text in which only an explicit marker can start a call. */
         PLAIN,
-        /** Where nothing is told any more. */
-        OVER
+        /** All further output is discarded. */
+        DONE
     }
 
-    // Blanks are bounded, so that no search takes long.
+    // Whitespace runs are bounded to keep matching fast.
     private static final Pattern TAG = Pattern.compile("\\s{0,16}<tool_call>");
     private static final Pattern LIST =
             Pattern.compile("\\s{0,16}(?:\\[TOOL_CALLS\\])?\\s{0,16}\\[\\s{0,16}(?=\\{)");
@@ -51,16 +51,16 @@ public final class CallReader {
             Pattern.compile("\\s{0,16}(?:<\\|python_tag\\|>)?\\s{0,16}(?=\\{)");
     private static final Pattern LIST_AFTER_TEXT =
             Pattern.compile("\\s{0,16}\\[TOOL_CALLS\\]\\s{0,16}(?:\\[\\s{0,16})?(?=\\{)");
-    private static final Pattern BEHIND_TAGGED =
+    private static final Pattern AFTER_TAGGED_CALL =
             Pattern.compile("\\s{0,16}(?:</tool_call>)?\\s{0,16}");
-    private static final Pattern BEHIND_OTHERS = Pattern.compile("\\s{0,16}[,;\\]]?\\s{0,16}");
+    private static final Pattern AFTER_OTHER_CALL = Pattern.compile("\\s{0,16}[,;\\]]?\\s{0,16}");
 
     private final CallSyntax syntax;
     private final CallRules rules;
-    private final StringBuilder held = new StringBuilder();
+    private final StringBuilder buffer = new StringBuilder();
     private final JsonEnd end = new JsonEnd();
     private State state = State.TEXT;
-    private String opened = "";
+    private String openingText = "";
     private ToolCallHeader header = new ToolCallHeader(false);
 
     /** Objects of the current call whose closing brace is still to come. */
@@ -73,80 +73,80 @@ public final class CallReader {
         this.rules = rules;
     }
 
-    /** How many calls have begun. */
+    /** The number of tool calls started so far. */
     public int calls() {
         return calls;
     }
 
-    /** The answer goes on. */
+    /** Parses the next chunk of the completion. */
     public List<Part> read(String text) {
-        held.append(text);
-        return parts(false);
+        buffer.append(text);
+        return parse(false);
     }
 
-    /** The answer is complete. */
+    /** Signals the end of the completion and returns the remaining parts. */
     public List<Part> end() {
-        return parts(true);
+        return parse(true);
     }
 
-    private List<Part> parts(boolean last) {
+    private List<Part> parse(boolean endOfInput) {
         List<Part> parts = new ArrayList<>();
-        while (step(parts, last)) {
-            // Each step moves on to another state.
+        while (step(parts, endOfInput)) {
+            // Each step advances the state machine.
         }
         return parts;
     }
 
-    /** Whether there is more to do. */
-    private boolean step(List<Part> parts, boolean last) {
+    /** Returns false when more input is needed. */
+    private boolean step(List<Part> parts, boolean endOfInput) {
         return switch (state) {
-            case TEXT -> text(parts, last);
-            case HEADER -> header(parts, last);
-            case ARGUMENTS -> arguments(parts);
-            case REST -> rest(last);
-            case BEHIND -> behind(last);
+            case TEXT -> parseText(parts, endOfInput);
+            case HEADER -> parseHeader(parts, endOfInput);
+            case ARGUMENTS -> parseArguments(parts);
+            case TRAILER -> parseTrailer(endOfInput);
+            case AFTER_CALL -> parseSeparator(endOfInput);
             case PLAIN ->
                     syntax == CallSyntax.LISTED
-                            ? find(LIST_AFTER_TEXT, parts, last)
-                            : say(parts, held.length());
-            case OVER -> {
-                held.setLength(0);
+                            ? findMarker(LIST_AFTER_TEXT, parts, endOfInput)
+                            : emitText(parts, buffer.length());
+            case DONE -> {
+                buffer.setLength(0);
                 yield false;
             }
         };
     }
 
-    private boolean text(List<Part> parts, boolean last) {
+    private boolean parseText(List<Part> parts, boolean endOfInput) {
         if (syntax == CallSyntax.TAGGED) {
-            return find(TAG, parts, last);
+            return findMarker(TAG, parts, endOfInput);
         }
-        Matcher opening = (syntax == CallSyntax.LISTED ? LIST : BARE).matcher(held);
+        Matcher opening = (syntax == CallSyntax.LISTED ? LIST : BARE).matcher(buffer);
         if (opening.lookingAt()) {
-            return open(opening.group());
+            return openCall(opening.group());
         }
-        return (last || !opening.hitEnd()) && enter(State.PLAIN);
+        return (endOfInput || !opening.hitEnd()) && enter(State.PLAIN);
     }
 
-    private boolean find(Pattern marker, List<Part> parts, boolean last) {
-        Matcher opening = marker.matcher(held);
+    private boolean findMarker(Pattern marker, List<Part> parts, boolean endOfInput) {
+        Matcher opening = marker.matcher(buffer);
         if (opening.find()) {
             String tag = opening.group();
-            say(parts, opening.start());
-            return open(tag);
+            emitText(parts, opening.start());
+            return openCall(tag);
         }
-        int sure = 0;
-        while (!last && sure < held.length()) {
-            opening.region(sure, held.length());
+        int safeLength = 0;
+        while (!endOfInput && safeLength < buffer.length()) {
+            opening.region(safeLength, buffer.length());
             if (!opening.lookingAt() && opening.hitEnd()) {
                 break;
             }
-            sure++;
+            safeLength++;
         }
-        return say(parts, last ? held.length() : sure);
+        return emitText(parts, endOfInput ? buffer.length() : safeLength);
     }
 
-    private boolean open(String opening) {
-        held.delete(0, opening.length());
+    private boolean openCall(String opening) {
+        buffer.delete(0, opening.length());
         return startHeader(opening);
     }
 
@@ -154,73 +154,73 @@ public final class CallReader {
      * @param opening the text that precedes the object, which is emitted if that is not a call
      */
     private boolean startHeader(String opening) {
-        opened = opening;
+        openingText = opening;
         header = new ToolCallHeader(syntax == CallSyntax.BARE);
         return enter(State.HEADER);
     }
 
-    private boolean header(List<Part> parts, boolean last) {
-        ToolCallHeader.Result result = header.scan(held);
+    private boolean parseHeader(List<Part> parts, boolean endOfInput) {
+        ToolCallHeader.Result result = header.scan(buffer);
         boolean offered = rules.names().contains(header.name());
         if (result == ToolCallHeader.Result.INCOMPLETE
-                && !last
+                && !endOfInput
                 && (offered || header.name().isEmpty())) {
             return false;
         }
         boolean complete = result == ToolCallHeader.Result.COMPLETE;
         if (!offered || !(complete || result == ToolCallHeader.Result.ARGUMENTS_FOLLOW)) {
-            parts.add(new Part.Text(opened));
+            parts.add(new Part.Text(openingText));
             return enter(syntax == CallSyntax.TAGGED ? State.TEXT : State.PLAIN);
         }
         parts.add(new Part.Begun(calls++, header.name()));
-        held.replace(0, header.length(), header.arguments());
+        buffer.replace(0, header.length(), header.arguments());
         openObjects = header.depth();
         return enter(State.ARGUMENTS);
     }
 
-    private boolean arguments(List<Part> parts) {
-        int at = 0;
+    private boolean parseArguments(List<Part> parts) {
+        int length = 0;
         boolean closed = false;
-        while (at < held.length() && !closed) {
-            closed = end.closes(held.charAt(at++));
+        while (length < buffer.length() && !closed) {
+            closed = end.closes(buffer.charAt(length++));
         }
-        if (at > 0) {
-            parts.add(new Part.Arguments(calls - 1, held.substring(0, at)));
-            held.delete(0, at);
+        if (length > 0) {
+            parts.add(new Part.Arguments(calls - 1, buffer.substring(0, length)));
+            buffer.delete(0, length);
         }
         if (closed) {
             parts.add(new Part.Ended(calls - 1));
-            return enter(State.REST);
+            return enter(State.TRAILER);
         }
         return false;
     }
 
-    private boolean rest(boolean last) {
-        Matcher rest = ToolCallHeader.TRAILER.matcher(held);
-        if (rest.lookingAt()) {
-            held.delete(0, rest.end());
+    private boolean parseTrailer(boolean endOfInput) {
+        Matcher trailer = ToolCallHeader.TRAILER.matcher(buffer);
+        if (trailer.lookingAt()) {
+            buffer.delete(0, trailer.end());
             if (--openObjects > 0) {
                 return true;
             }
-        } else if (rest.hitEnd() && !last) {
+        } else if (trailer.hitEnd() && !endOfInput) {
             return false;
         }
-        return enter(rules.parallel() ? State.BEHIND : State.OVER);
+        return enter(rules.parallel() ? State.AFTER_CALL : State.DONE);
     }
 
-    private boolean behind(boolean last) {
+    private boolean parseSeparator(boolean endOfInput) {
         boolean tags = syntax == CallSyntax.TAGGED;
-        Matcher behind = (tags ? BEHIND_TAGGED : BEHIND_OTHERS).matcher(held);
-        boolean found = behind.lookingAt();
-        if (behind.hitEnd() && !last) {
+        Matcher separator = (tags ? AFTER_TAGGED_CALL : AFTER_OTHER_CALL).matcher(buffer);
+        boolean found = separator.lookingAt();
+        if (separator.hitEnd() && !endOfInput) {
             return false;
         }
-        String between = found ? behind.group() : "";
-        held.delete(0, between.length());
+        String between = found ? separator.group() : "";
+        buffer.delete(0, between.length());
         if (tags) {
             return enter(State.TEXT);
         }
-        boolean another = !held.isEmpty() && held.charAt(0) == '{';
+        boolean another = !buffer.isEmpty() && buffer.charAt(0) == '{';
         return another ? startHeader(between) : enter(State.PLAIN);
     }
 
@@ -229,10 +229,10 @@ public final class CallReader {
         return true;
     }
 
-    private boolean say(List<Part> parts, int length) {
+    private boolean emitText(List<Part> parts, int length) {
         if (length > 0) {
-            parts.add(new Part.Text(held.substring(0, length)));
-            held.delete(0, length);
+            parts.add(new Part.Text(buffer.substring(0, length)));
+            buffer.delete(0, length);
         }
         return false;
     }

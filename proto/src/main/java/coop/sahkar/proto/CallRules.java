@@ -4,15 +4,15 @@ import coop.sahkar.proto.v1.Started;
 import java.util.Set;
 
 /**
- * What is taken for a call in an answer.
+ * Defines what counts as a tool call in a completion.
  *
- * @param names the functions on offer
- * @param parallel whether an answer may hold several calls; otherwise nothing behind the first is
- *     told
+ * @param names the names of the offered tools
+ * @param parallel whether several calls are allowed; otherwise all output after the first is
+ *     discarded
  */
 public record CallRules(Set<String> names, boolean parallel) {
 
-    /** Reads an answer of the model that began. */
+    /** Creates a parser for the tool call syntax announced in the {@code Started} event. */
     public CallReader reader(Started started) {
         return new CallReader(
                 CallSyntax.fromWire(started.getCallSyntax()).orElse(CallSyntax.TAGGED), this);

@@ -4,44 +4,47 @@ import coop.sahkar.proto.v1.CallSyntaxMessage;
 import java.util.Optional;
 
 /**
- * How a model writes that it calls functions. The head knows it from the model's chat template; a
- * grammar made by the gateway leaves it open by naming these rules, and the head adds them.
+ * A model's tool call format. The head derives it from the chat template. The gateway's grammar
+ * stays format-independent by referencing the rules named here, which the head then defines.
  */
 public enum CallSyntax {
     /**
-     * Each call between tags, as Hermes and Qwen do; also for models that know no way of theirs.
+     * Each call is wrapped in tags, as in Hermes and Qwen. Also the default for models without a
+     * native format.
      */
     TAGGED("", "", "\"\\n\"", "\"<tool_call>\\n\"", "\"\\n</tool_call>\"", "arguments"),
-    /** A list behind a control token, as Mistral does. */
+    /** A JSON list after a control token, as in Mistral. */
     LISTED("\"[TOOL_CALLS] [\"", "\"]\"", "\", \"", "", "", "arguments"),
-    /** The call is the whole answer, as with Llama 3. */
+    /** The call is the entire completion, as in Llama 3. */
     BARE("", "", "\"; \"", "", "", "parameters");
 
-    /** The rule that stands before all calls. */
+    /** The rule before the first call. */
     public static final String OPEN = "calls-open";
 
-    /** The rule behind all calls. */
+    /** The rule after the last call. */
     public static final String CLOSE = "calls-close";
 
     /** The rule between two calls. */
     public static final String BETWEEN = "calls-between";
 
-    /** The rule before one call. */
+    /** The rule before each call. */
     public static final String BEGIN = "call-begin";
 
-    /** The rule behind one call. */
+    /** The rule after each call. */
     public static final String END = "call-end";
 
-    /** The rule for what stands between a function's name and its arguments. */
+    /** The rule for the text between a tool's name and its arguments. */
     public static final String KEY = "call-key";
 
-    /** The rule for text in which calls may stand, which the head adds where it is named. */
+    /**
+     * The rule for free text that may contain calls. The head defines it if the grammar uses it.
+     */
     public static final String FREE = "calls-free";
 
-    /** The same for one call at most, behind which nothing follows. */
+    /** Like {@link #FREE}, but with at most one call, which ends the output. */
     public static final String FREE_ONE = "call-free";
 
-    /** The gateway's rule for what stands in a call behind <code>{"name"</code>. */
+    /** The gateway's rule for the rest of a call after <code>{"name"</code>. */
     public static final String REST = "call-rest";
 
     /**
@@ -69,24 +72,24 @@ public enum CallSyntax {
         this.key = key;
     }
 
-    /** Whether a grammar is one for any text, in which calls may stand. */
+    /** Whether a grammar allows free text with optional tool calls. */
     public static boolean allowsText(String grammar) {
         return grammar.startsWith("root ::= " + FREE) || grammar.startsWith("root ::= " + FREE_ONE);
     }
 
-    /** A grammar that leaves open how calls are written, with the rules it lacks. */
+    /** Appends this format's rules to a format-independent grammar. */
     public String complete(String grammar) {
-        String whole = grammar + rules();
+        String combined = grammar + rules();
         boolean anyOrder = grammar.contains("\n" + MEMBERS + " ::= ");
         if (grammar.startsWith("root ::= " + FREE + "\n")) {
-            return whole + OptionalToolCallGrammar.rules(this, FREE, true, anyOrder);
+            return combined + OptionalToolCallGrammar.rules(this, FREE, true, anyOrder);
         }
         return grammar.startsWith("root ::= " + FREE_ONE + "\n")
-                ? whole + OptionalToolCallGrammar.rules(this, FREE_ONE, false, anyOrder)
-                : whole;
+                ? combined + OptionalToolCallGrammar.rules(this, FREE_ONE, false, anyOrder)
+                : combined;
     }
 
-    /** The rules, GBNF, one a line. */
+    /** This format's GBNF rules, one per line. */
     private String rules() {
         return rule(OPEN, open)
                 + rule(CLOSE, close)
@@ -108,7 +111,7 @@ public enum CallSyntax {
         };
     }
 
-    /** The syntax, or empty for none and for one that is not known here. */
+    /** Converts from the wire; empty if the syntax is unspecified or unknown. */
     public static Optional<CallSyntax> fromWire(CallSyntaxMessage wire) {
         return switch (wire) {
             case CALL_SYNTAX_TAGGED -> Optional.of(TAGGED);

@@ -3,21 +3,21 @@ package coop.sahkar.proto;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Gathers the parts of an answer: its text and the calls in it. */
+/** Accumulates the parsed parts of a completion into its text and its tool calls. */
 public final class CalledFunctions {
     private final StringBuilder text = new StringBuilder();
     private final List<String> names = new ArrayList<>();
     private final List<StringBuilder> arguments = new ArrayList<>();
 
-    /** One more part. */
+    /** Adds the next part. */
     public void add(CallReader.Part part) {
-        if (part instanceof CallReader.Part.Text said) {
-            text.append(said.text());
+        if (part instanceof CallReader.Part.Text fragment) {
+            text.append(fragment.text());
         } else if (part instanceof CallReader.Part.Begun call) {
             names.add(call.name());
             arguments.add(new StringBuilder());
-        } else if (part instanceof CallReader.Part.Arguments said) {
-            arguments.get(said.index()).append(said.more());
+        } else if (part instanceof CallReader.Part.Arguments fragment) {
+            arguments.get(fragment.index()).append(fragment.more());
         }
     }
 

@@ -1,12 +1,12 @@
 package coop.sahkar.proto;
 
 /**
- * Where a model may be cut: at multiples of its grain, and so that no part has fewer blocks than
- * the grain. An architecture whose blocks differ in turn (gemma3: every sixth attends to all) does
- * not load with fewer than one whole turn; so the last part takes what is left over.
+ * The valid shard boundaries of a model: multiples of its grain, with no shard shorter than the
+ * grain. An architecture with a repeating layer pattern (in gemma3, every sixth layer has global
+ * attention) does not load with less than one full period, so the last shard takes the remainder.
  *
- * @param blockCount blocks of the model
- * @param grain blocks of one turn, at most {@code blockCount}
+ * @param blockCount the number of blocks in the model
+ * @param grain the period of the layer pattern, at most {@code blockCount}
  */
 public record Cuts(int blockCount, int grain) {
     public Cuts {
@@ -16,7 +16,7 @@ public record Cuts(int blockCount, int grain) {
         }
     }
 
-    /** Parts in the finest cut. */
+    /** The number of shards in the finest split. */
     public int units() {
         return blockCount / grain;
     }
@@ -24,7 +24,7 @@ public record Cuts(int blockCount, int grain) {
     /**
      * The blocks of the units {@code [firstUnit, endUnit)}.
      *
-     * @throws IllegalArgumentException if these are no units of the model
+     * @throws IllegalArgumentException if the units are out of range
      */
     public Span span(int firstUnit, int endUnit) {
         if (endUnit > units()) {
@@ -33,12 +33,12 @@ public record Cuts(int blockCount, int grain) {
         return new Span(firstUnit * grain, endUnit == units() ? blockCount : endUnit * grain);
     }
 
-    /** Whether a model may be cut at both ends of {@code span}. */
+    /** Whether both ends of {@code span} are valid shard boundaries. */
     public boolean allow(Span span) {
-        return begins(span.first()) && (span.isTail(blockCount) || begins(span.end()));
+        return isBoundary(span.first()) && (span.isTail(blockCount) || isBoundary(span.end()));
     }
 
-    private boolean begins(int block) {
+    private boolean isBoundary(int block) {
         return block % grain == 0 && block / grain < units();
     }
 }

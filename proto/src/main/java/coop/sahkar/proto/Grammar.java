@@ -3,13 +3,13 @@ package coop.sahkar.proto;
 import java.util.Optional;
 
 /**
- * What a grammar on the wire must look like. llama.cpp parses it with native recursion and expands
- * repetitions in memory, so what a peer sends is bounded here before it comes there. Whether it is
- * a grammar at all, llama.cpp says.
+ * Size limits for GBNF grammars received over the wire. llama.cpp parses them with native recursion
+ * and expands repetitions in memory, so they are bounded here first. Syntax checking is left to
+ * llama.cpp.
  */
 public final class Grammar {
     private final String text;
-    private int at;
+    private int position;
     private int depth;
     private int rules;
 
@@ -17,7 +17,9 @@ public final class Grammar {
         this.text = text;
     }
 
-    /** What is wrong with a grammar, as the end of a sentence; empty if nothing is. */
+    /**
+     * Returns the violated limit as a phrase that follows "the grammar"; empty if there is none.
+     */
     public static Optional<String> fault(String grammar) {
         if (grammar.length() > Limits.MAX_GRAMMAR_CHARS) {
             return Optional.of("is larger than %s characters".formatted(Limits.MAX_GRAMMAR_CHARS));
@@ -26,16 +28,16 @@ public final class Grammar {
     }
 
     private Optional<String> scan() {
-        while (at < text.length()) {
-            char now = text.charAt(at++);
-            switch (now) {
+        while (position < text.length()) {
+            char c = text.charAt(position++);
+            switch (c) {
                 case '"' -> skipTo('"');
                 case '[' -> skipTo(']');
                 case '(' -> depth++;
                 case ')' -> depth--;
                 case '=' -> rules++;
                 case '{' -> {
-                    if (!repeats()) {
+                    if (!hasBoundedRepeats()) {
                         return Optional.of(
                                 "repeats a part more than %s times"
                                         .formatted(Limits.MAX_GRAMMAR_REPEATS));
@@ -54,19 +56,22 @@ public final class Grammar {
     }
 
     private void skipTo(char end) {
-        while (at < text.length() && text.charAt(at) != end) {
-            at += text.charAt(at) == '\\' ? 2 : 1;
+        while (position < text.length() && text.charAt(position) != end) {
+            position += text.charAt(position) == '\\' ? 2 : 1;
         }
-        at++;
+        position++;
     }
 
-    /** Whether both numbers of {@code {2,5}} are small; the first brace is passed already. */
-    private boolean repeats() {
+    /**
+     * Whether both bounds of {@code {2,5}} are within the limit. The opening brace is already
+     * consumed.
+     */
+    private boolean hasBoundedRepeats() {
         int number = 0;
-        while (at < text.length() && text.charAt(at) != '}') {
-            char now = text.charAt(at++);
-            if (now >= '0' && now <= '9') {
-                number = 10 * number + now - '0';
+        while (position < text.length() && text.charAt(position) != '}') {
+            char c = text.charAt(position++);
+            if (c >= '0' && c <= '9') {
+                number = 10 * number + c - '0';
             } else {
                 number = 0;
             }

@@ -5,8 +5,8 @@ import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodType;
 
 /**
- * Floats of 16 bits. From Java 20 on they are Java's own, which processors convert many at a time;
- * this module also runs on 17, where they are computed here.
+ * Conversions between F32 and F16. Uses the JDK's vectorizable intrinsics on Java 20 and later, and
+ * a software fallback on Java 17, which this module also supports.
  */
 final class HalfFloats {
     private static final MethodHandle NARROW = find("floatToFloat16", short.class, float.class);
@@ -20,11 +20,11 @@ final class HalfFloats {
 
     private HalfFloats() {}
 
-    private static MethodHandle find(String name, Class<?> to, Class<?> from) {
-        MethodType type = MethodType.methodType(to, from);
+    private static MethodHandle find(String name, Class<?> returnType, Class<?> parameterType) {
+        MethodType type = MethodType.methodType(returnType, parameterType);
         try {
             return MethodHandles.lookup().findStatic(Float.class, name, type);
-        } catch (ReflectiveOperationException olderJava) {
+        } catch (ReflectiveOperationException missingInJdk) {
             try {
                 return MethodHandles.lookup().findStatic(HalfFloats.class, name, type);
             } catch (ReflectiveOperationException e) {
@@ -53,33 +53,33 @@ final class HalfFloats {
         }
     }
 
-    /** Rounds to the nearest, ties to even, as Java's own does. */
+    /** Rounds to nearest, ties to even, like the JDK method. */
     static short floatToFloat16(float value) {
         int sign = Float.floatToRawIntBits(value) >>> 16 & SIGN;
         if (Float.isNaN(value)) {
             return (short) (sign | INFINITY | HIDDEN_BIT >> 1);
         }
-        double size = Math.abs((double) value);
-        int exponent = Math.max(Math.getExponent(size), 1 - EXPONENT_BIAS);
+        double magnitude = Math.abs((double) value);
+        int exponent = Math.max(Math.getExponent(magnitude), 1 - EXPONENT_BIAS);
         if (exponent > EXPONENT_BIAS) {
             return (short) (sign | INFINITY);
         }
-        // What rounding carries out of the mantissa arrives in the exponent, as it must.
-        int mantissa = (int) Math.rint(Math.scalb(size, MANTISSA_BITS - exponent));
+        // A rounding carry out of the mantissa correctly increments the exponent.
+        int mantissa = (int) Math.rint(Math.scalb(magnitude, MANTISSA_BITS - exponent));
         return (short) (sign | ((exponent + EXPONENT_BIAS - 1) << MANTISSA_BITS) + mantissa);
     }
 
     static float float16ToFloat(short value) {
         int exponent = value >> MANTISSA_BITS & 0x1f;
         int mantissa = value & HIDDEN_BIT - 1;
-        float size;
+        float magnitude;
         if (exponent == 0x1f) {
-            size = mantissa == 0 ? Float.POSITIVE_INFINITY : Float.NaN;
+            magnitude = mantissa == 0 ? Float.POSITIVE_INFINITY : Float.NaN;
         } else if (exponent == 0) {
-            size = Math.scalb((float) mantissa, 1 - EXPONENT_BIAS - MANTISSA_BITS);
+            magnitude = Math.scalb((float) mantissa, 1 - EXPONENT_BIAS - MANTISSA_BITS);
         } else {
-            size = Math.scalb(HIDDEN_BIT + mantissa, exponent - EXPONENT_BIAS - MANTISSA_BITS);
+            magnitude = Math.scalb(HIDDEN_BIT + mantissa, exponent - EXPONENT_BIAS - MANTISSA_BITS);
         }
-        return (value & SIGN) == 0 ? size : -size;
+        return (value & SIGN) == 0 ? magnitude : -magnitude;
     }
 }

@@ -1,6 +1,6 @@
 package coop.sahkar.proto;
 
-/** How hidden states are written on a link. */
+/** The wire encoding of hidden states. */
 public enum HiddenCodec {
     /** IEEE 754 binary32, little-endian: exact. */
     F32(Float.BYTES),
@@ -13,7 +13,7 @@ public enum HiddenCodec {
         this.bytesPerValue = bytesPerValue;
     }
 
-    /** Bytes one value takes. */
+    /** The size of one encoded value. */
     public int bytesPerValue() {
         return bytesPerValue;
     }

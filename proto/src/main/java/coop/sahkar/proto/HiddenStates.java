@@ -7,12 +7,13 @@ import java.nio.IntBuffer;
 import java.nio.ShortBuffer;
 
 /**
- * Writes and reads hidden states in the codecs of {@link HiddenCodec}. Buffers are used from
- * position to limit, little-endian whatever their own order says, and are left as they were.
+ * Encodes and decodes hidden states with a {@link HiddenCodec}. Buffers are used from position to
+ * limit, as little-endian regardless of their byte order. Their positions and limits are not
+ * changed.
  */
 public final class HiddenStates {
-    // Loops over arrays of this length are what the JIT turns into vector conversions.
-    private static final int RUN = 1024;
+    // The JIT vectorizes conversion loops over arrays of this length.
+    private static final int CHUNK_VALUES = 1024;
 
     // Bit patterns of F32 magnitudes. They sort like the values, with infinity and NaN on top.
     private static final int MAGNITUDE_MASK = 0x7fff_ffff;
@@ -22,9 +23,9 @@ public final class HiddenStates {
     private HiddenStates() {}
 
     /**
-     * Bytes of {@code positions} hidden states.
+     * The encoded size of {@code positions} hidden states.
      *
-     * @throws IllegalArgumentException in a sentence, when a number is out of its limits
+     * @throws IllegalArgumentException if an argument or the size is out of range
      */
     public static int bytes(HiddenCodec codec, int positions, int width) {
         if (positions < 1 || positions > Limits.MAX_FRAME_POSITIONS) {
@@ -69,8 +70,8 @@ public final class HiddenStates {
     }
 
     /**
-     * Rewrites F32 values in {@code codec}: the same buffer's content for F32, else a new buffer.
-     * Check {@link #fitF16} first: F16 turns larger values into infinity.
+     * Encodes F32 values: returns a view of the input for F32, otherwise a new buffer. Check {@link
+     * #fitF16} first, because F16 turns large values into infinity.
      */
     public static ByteBuffer encode(ByteBuffer f32, HiddenCodec codec) {
         return switch (codec) {
@@ -80,9 +81,9 @@ public final class HiddenStates {
     }
 
     /**
-     * Writes values that stand in {@code codec} as F32 to {@code target}.
+     * Decodes values to F32.
      *
-     * @param target has room for exactly as many F32 values as {@code source} holds, or more
+     * @param target must have room for at least as many F32 values as {@code source} holds
      */
     public static void decode(ByteBuffer source, HiddenCodec codec, ByteBuffer target) {
         int count = source.remaining() / codec.bytesPerValue();
@@ -103,13 +104,13 @@ public final class HiddenStates {
         int count = in.remaining();
         ByteBuffer result = ByteBuffer.allocate(count * Short.BYTES).order(ByteOrder.LITTLE_ENDIAN);
         ShortBuffer out = result.asShortBuffer();
-        float[] wide = new float[Math.min(RUN, count)];
+        float[] wide = new float[Math.min(CHUNK_VALUES, count)];
         short[] narrow = new short[wide.length];
-        for (int done = 0; done < count; done += RUN) {
-            int run = Math.min(RUN, count - done);
-            in.get(wide, 0, run);
-            HalfFloats.narrow(wide, narrow, run);
-            out.put(narrow, 0, run);
+        for (int done = 0; done < count; done += CHUNK_VALUES) {
+            int length = Math.min(CHUNK_VALUES, count - done);
+            in.get(wide, 0, length);
+            HalfFloats.narrow(wide, narrow, length);
+            out.put(narrow, 0, length);
         }
         return result;
     }
@@ -118,13 +119,13 @@ public final class HiddenStates {
         ShortBuffer in = source.duplicate().order(ByteOrder.LITTLE_ENDIAN).asShortBuffer();
         FloatBuffer out = target.duplicate().order(ByteOrder.LITTLE_ENDIAN).asFloatBuffer();
         int count = in.remaining();
-        float[] wide = new float[Math.min(RUN, count)];
+        float[] wide = new float[Math.min(CHUNK_VALUES, count)];
         short[] narrow = new short[wide.length];
-        for (int done = 0; done < count; done += RUN) {
-            int run = Math.min(RUN, count - done);
-            in.get(narrow, 0, run);
-            HalfFloats.widen(narrow, wide, run);
-            out.put(wide, 0, run);
+        for (int done = 0; done < count; done += CHUNK_VALUES) {
+            int length = Math.min(CHUNK_VALUES, count - done);
+            in.get(narrow, 0, length);
+            HalfFloats.widen(narrow, wide, length);
+            out.put(wide, 0, length);
         }
     }
 }

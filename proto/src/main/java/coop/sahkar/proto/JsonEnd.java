@@ -1,19 +1,19 @@
 package coop.sahkar.proto;
 
-/** Finds the end of a JSON object or array whose characters come one by one. */
+/** Detects the end of a JSON object or array that is fed one character at a time. */
 public final class JsonEnd {
     private int depth;
     private boolean quoted;
     private boolean escaped;
 
-    /** Whether the next character ends the value; behind it another value may begin. */
-    public boolean closes(char next) {
+    /** Consumes a character and returns whether it ends the value. Another value may follow. */
+    public boolean closes(char c) {
         if (quoted) {
-            quoted = escaped || next != '"';
-            escaped = !escaped && next == '\\';
+            quoted = escaped || c != '"';
+            escaped = !escaped && c == '\\';
             return false;
         }
-        switch (next) {
+        switch (c) {
             case '"' -> quoted = true;
             case '{', '[' -> depth++;
             case '}', ']' -> depth--;

@@ -1,8 +1,8 @@
 package coop.sahkar.proto;
 
 /**
- * Every bound on what may cross the wire, in one place. Each receiver checks; a message beyond a
- * bound is refused with a sentence and never allocated for.
+ * All limits on data that crosses the wire. Every receiver checks them, and rejects an oversized
+ * message with an error before allocating memory for it.
  */
 public final class Limits {
     /** Blocks of one model. The deepest published models have fewer than 200. */
@@ -35,7 +35,7 @@ public final class Limits {
     /** Characters of a worker's id. */
     public static final int MAX_WORKER_ID = 64;
 
-    /** Peers that a worker measures the way to, for one coordinator. */
+    /** Peers whose latency a worker measures for one coordinator. */
     public static final int MAX_MEASURED_PEERS = 32;
 
     /** Characters of an endpoint, {@code host:port} or a URL. */
@@ -53,33 +53,33 @@ public final class Limits {
     /** Bytes of a prompt or of all the messages of a chat, as UTF-8. */
     public static final int MAX_PROMPT_BYTES = 4 * 1024 * 1024;
 
-    /** Bytes of a text to be cut into tokens and nothing else, as UTF-8. */
+    /** UTF-8 bytes of the text in a tokenize request. */
     public static final int MAX_TOKENIZE_BYTES = 1024 * 1024;
 
-    /** Bytes of the answer to that: some for every token. */
+    /** Bytes of a tokenize response, which needs several per token. */
     public static final int MAX_TOKENIZED_BYTES = 16 * 1024 * 1024;
 
     /** Messages of one chat. */
     public static final int MAX_CHAT_MESSAGES = 4096;
 
-    /** Functions that one request may offer. */
+    /** Tools that one request may offer. */
     public static final int MAX_TOOLS = 128;
 
-    /**
-     * Characters of a function's name; agents put those of a plugin, a server and a tool together.
-     */
+    /** Characters of a tool name; agents concatenate plugin, server and tool names. */
     public static final int MAX_TOOL_NAME = 256;
 
-    /** A function's name, as a regular expression; MCP servers have dots and slashes in theirs. */
+    /** The regular expression for a tool name; MCP servers use dots and slashes. */
     public static final String TOOL_NAME = "[A-Za-z0-9_./-]{1," + MAX_TOOL_NAME + "}";
 
-    /** Bytes of all the functions that one request offers, as UTF-8. */
+    /** UTF-8 bytes of all tool definitions in one request. */
     public static final int MAX_TOOLS_BYTES = 256 * 1024;
 
-    /** Calls in one message. */
+    /** Tool calls in one message. */
     public static final int MAX_CALLS = 128;
 
-    /** Characters of a call's id that all releases accept. Longer ids are no longer refused. */
+    /**
+     * Characters of a tool call id that all releases accept. This release also accepts longer ids.
+     */
     public static final int MAX_CALL_ID = 256;
 
     /** Stop strings of one request. */
@@ -100,7 +100,7 @@ public final class Limits {
     /** Tokens of a repetition that DRY counts; a longer one gets the same penalty. */
     public static final int MAX_DRY_REPEAT_TOKENS = 1024;
 
-    /** Likeliest tokens told beside the chosen one. */
+    /** The maximum {@code top_logprobs}: alternative tokens reported with each sampled token. */
     public static final int MAX_TOP_CHANCES = 20;
 
     /** Characters of a grammar. */
@@ -109,43 +109,46 @@ public final class Limits {
     /** Rules of a grammar. */
     public static final int MAX_GRAMMAR_RULES = 1024;
 
-    /** Groups within groups of a grammar's rule. */
+    /** The nesting depth of groups in a grammar rule. */
     public static final int MAX_GRAMMAR_DEPTH = 16;
 
-    /** How often a part of a grammar may be told to come again. */
+    /** The largest repetition count in a grammar. */
     public static final int MAX_GRAMMAR_REPEATS = 256;
 
     /** Bytes of a signed session ticket. */
     public static final int MAX_TICKET_BYTES = 64 * 1024;
 
-    /** Bytes of one piece of a relayed connection. */
+    /** Bytes of one chunk of a relayed connection. */
     public static final int MAX_RELAY_CHUNK_BYTES = 64 * 1024;
 
-    /** Bytes of one session's KV in one stage, to be moved to another worker. */
+    /** Bytes of one session's KV cache in one stage that can be migrated to another worker. */
     public static final int MAX_KV_BYTES = 64 * 1024 * 1024;
 
-    /** Bytes of one piece of it. */
+    /** Bytes of one chunk of a KV cache migration. */
     public static final int MAX_KV_PART_BYTES = 1024 * 1024;
 
-    /** Characters of a name of how KV is written. */
+    /** Characters of the name of a KV cache format. */
     public static final int MAX_KV_FORMAT = 128;
 
     /** Characters of an error's message. */
     public static final int MAX_ERROR_CHARS = 2000;
 
-    /** Drafts in one frame: more are hardly ever right to the last, and cost as much each. */
+    /**
+     * Draft tokens in one frame. Longer drafts are rarely accepted in full, yet each token costs
+     * the same.
+     */
     public static final int MAX_DRAFTS = 31;
 
-    /** Version of the protocol spoken here; raised when an older peer would misread a message. */
+    /** This release's protocol version; raised when an older peer would misread a message. */
     public static final int PROTOCOL_VERSION = 3;
 
     /** Shards assigned to one worker. A worker rejects a larger assignment as a whole. */
     public static final int MAX_ASSIGNED_SHARDS = 256;
 
-    /** Shards on its disk that a worker lists; it has a handful. */
+    /** Shards on disk that a worker reports; it typically has a handful. */
     public static final int MAX_HELD_SHARDS = 1024;
 
-    /** The oldest protocol version still understood. Tails of version 2 do not know drafts. */
+    /** The oldest supported protocol version. Version 2 tails do not support draft tokens. */
     public static final int OLDEST_PROTOCOL_VERSION = 3;
 
     private Limits() {}

@@ -1,10 +1,10 @@
 package coop.sahkar.proto;
 
-/** A llama.cpp whose loader is known here, oldest first. */
+/** The llama.cpp releases whose model loaders are supported, oldest first. */
 public enum LlamaRelease {
-    /** The one that comes with the worker. */
+    /** The release bundled with the worker. */
     B4916("b4916"),
-    /** The release of autumn 2026, which a donor may point the worker at. */
+    /** The release of autumn 2026, which a donor can configure the worker to use. */
     V0_5("v0.5");
 
     private final String title;
@@ -13,14 +13,14 @@ public enum LlamaRelease {
         this.title = title;
     }
 
-    /** As llama.cpp calls it. */
+    /** The release's name in llama.cpp. */
     public String title() {
         return title;
     }
 
     /**
-     * The release that a text speaks of: what a worker says of its library, or a manifest of what
-     * it needs. One that is not known here is newer than all that are.
+     * Finds the release named in a worker's library description or a manifest's requirement. An
+     * unknown release is assumed to be newer, and maps to the newest known one.
      */
     public static LlamaRelease named(String text) {
         for (LlamaRelease release : values()) {
@@ -31,7 +31,7 @@ public enum LlamaRelease {
         return values()[values().length - 1];
     }
 
-    /** Whether what came with {@code oldest} is known to this release. */
+    /** Whether this release is {@code oldest} or newer. */
     public boolean atLeast(LlamaRelease oldest) {
         return compareTo(oldest) >= 0;
     }

@@ -5,37 +5,38 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
- * The time, where somebody may set the system's clock. What has a duration is timed by a clock that
- * nobody sets. What is agreed with others, as until when a ticket lets somebody in, needs Unix
- * time; there a jump is believed only after an hour, and until then whoever asks says which of the
- * two times does no harm. Thread-safe.
+ * A clock that tolerates jumps of the system clock. Durations use monotonic time. Times shared with
+ * other nodes, such as ticket expiry, need Unix time. A jump in Unix time is accepted only after an
+ * hour; until then the caller picks the safe one of the old and new readings. Thread-safe.
  */
 public final class PoolClock {
-    /** A difference that lasts for so long is no mistake. */
-    static final long BELIEVED_MILLIS = TimeUnit.HOURS.toMillis(1);
+    /** A jump that persists for this long is taken as intentional. */
+    static final long ACCEPT_JUMP_MILLIS = TimeUnit.HOURS.toMillis(1);
 
-    /** Smaller ones are clocks being adjusted. */
-    private static final long TOLERATED_MILLIS = 2_000;
+    /** Smaller differences are ordinary clock adjustments. */
+    private static final long MAX_DRIFT_MILLIS = 2_000;
 
     private final LongSupplier unixMillis;
     private final LongSupplier monotonicMillis;
-    private final long first;
-    private long steadyMinusMonotonic; // guarded by this
+    private final long initialOffset;
+    private long trustedOffset; // guarded by this
     private boolean jumped; // guarded by this
-    private long jumpedAt; // guarded by this, by the clock that nobody sets
+    private long jumpedAt; // guarded by this; monotonic time
 
     /**
-     * @param unixMillis the system's clock
-     * @param monotonicMillis one that only goes forward, from anywhere
+     * Creates a clock.
+     *
+     * @param unixMillis the system clock
+     * @param monotonicMillis a monotonic clock with any origin
      */
     public PoolClock(LongSupplier unixMillis, LongSupplier monotonicMillis) {
         this.unixMillis = unixMillis;
         this.monotonicMillis = monotonicMillis;
-        this.first = unixMillis.getAsLong() - monotonicMillis.getAsLong();
-        this.steadyMinusMonotonic = first;
+        this.initialOffset = unixMillis.getAsLong() - monotonicMillis.getAsLong();
+        this.trustedOffset = initialOffset;
     }
 
-    /** This machine's. */
+    /** This machine's clock. */
     public static PoolClock system() {
         return from(Time.system());
     }
@@ -45,41 +46,43 @@ public final class PoolClock {
         return new PoolClock(time::unixMillis, time::monotonicMillis);
     }
 
-    /** One time for everything, as in a world without jumps. */
+    /** Uses one source for both times, so that there are no jumps. */
     public static PoolClock of(LongSupplier millis) {
         return new PoolClock(millis, millis);
     }
 
-    /** For durations: goes forward only, whatever becomes of the system's clock. */
+    /** Monotonic time for durations, unaffected by changes to the system clock. */
     public long monotonicMillis() {
-        return first + monotonicMillis.getAsLong();
+        return initialOffset + monotonicMillis.getAsLong();
     }
 
-    /** Unix time, rather too early than too late: for what must not be over before its time. */
+    /**
+     * The earlier candidate for Unix time. Use it to check expiry, so that nothing expires early.
+     */
     public long earliestUnixMillis() {
-        long set = unixMillis.getAsLong();
-        return Math.min(set, steady(set));
+        long systemMillis = unixMillis.getAsLong();
+        return Math.min(systemMillis, trustedUnixMillis(systemMillis));
     }
 
-    /** Unix time, rather too late than too early: for what is to last long enough from now on. */
+    /** The later candidate for Unix time. Use it to set an expiry, so that it lasts long enough. */
     public long latestUnixMillis() {
-        long set = unixMillis.getAsLong();
-        return Math.max(set, steady(set));
+        long systemMillis = unixMillis.getAsLong();
+        return Math.max(systemMillis, trustedUnixMillis(systemMillis));
     }
 
-    private synchronized long steady(long set) {
+    private synchronized long trustedUnixMillis(long systemMillis) {
         long now = monotonicMillis.getAsLong();
-        long difference = set - (now + steadyMinusMonotonic);
-        if (Math.abs(difference) <= TOLERATED_MILLIS) {
+        long difference = systemMillis - (now + trustedOffset);
+        if (Math.abs(difference) <= MAX_DRIFT_MILLIS) {
             jumped = false;
-            steadyMinusMonotonic += difference;
+            trustedOffset += difference;
         } else if (!jumped) {
             jumped = true;
             jumpedAt = now;
-        } else if (now - jumpedAt >= BELIEVED_MILLIS) {
+        } else if (now - jumpedAt >= ACCEPT_JUMP_MILLIS) {
             jumped = false;
-            steadyMinusMonotonic += difference;
+            trustedOffset += difference;
         }
-        return now + steadyMinusMonotonic;
+        return now + trustedOffset;
     }
 }

@@ -1,26 +1,26 @@
 package coop.sahkar.proto;
 
 /**
- * Why something was refused or failed: an expected failure, passed as a value.
+ * An expected failure or rejection, passed as a value.
  *
- * @param kind decides what callers may do about it
- * @param message one or two sentences: what, where, and what to do next
- * @param field the request field at fault; empty when none is
- * @param retryAfterMillis how long to wait before another try can help; 0 when unknown
+ * @param kind determines how callers can react
+ * @param message one or two sentences: what failed, where, and what to do next
+ * @param field the invalid request field; empty if there is none
+ * @param retryAfterMillis how long to wait before retrying; 0 if unknown
  */
 public record Problem(Kind kind, String message, String field, int retryAfterMillis) {
 
     /** Kinds of failure. */
     public enum Kind {
-        /** The caller's request is wrong; the same request fails again. */
+        /** The request is invalid; retrying it fails again. */
         INVALID_REQUEST,
         /** No such model is published. */
         MODEL_NOT_FOUND,
-        /** Prompt and answer do not fit the model's context. */
+        /** The prompt and completion do not fit the model's context. */
         CONTEXT_LENGTH_EXCEEDED,
-        /** There is no room now; the same request may pass later. */
+        /** There is no free capacity; the same request may succeed later. */
         OVERLOADED,
-        /** The caller's account has used what its tier allows; later it may again. */
+        /** The caller's account has reached its tier's limit; a later request may succeed. */
         RATE_LIMITED,
         /** No worker holds some blocks of the model. */
         MODEL_INCOMPLETE,
@@ -30,13 +30,13 @@ public record Problem(Kind kind, String message, String field, int retryAfterMil
         CANCELLED,
         /** The caller's deadline passed. */
         DEADLINE_EXCEEDED,
-        /** A key or ticket that is wrong, expired, revoked, or for somebody else. */
+        /** A key or ticket is invalid, expired, revoked, or issued to another party. */
         UNAUTHORIZED,
-        /** A peer that breaks the protocol or speaks another version of it. */
+        /** A peer violates the protocol or uses an incompatible version. */
         PROTOCOL,
-        /** This coordinator does not lead and cannot do it; another can. */
+        /** This coordinator is not the leader and cannot handle the request; another one can. */
         NOT_LEADER,
-        /** A fault of ours. */
+        /** An internal error. */
         INTERNAL;
 
         /** Whether another route, or the same one later, may succeed where this one failed. */
@@ -62,24 +62,27 @@ public record Problem(Kind kind, String message, String field, int retryAfterMil
         }
     }
 
-    /** This loss of a worker, and why nobody takes over; of several such reasons only the last. */
-    public Problem withoutRoute(Problem why) {
-        String joint = " No other route was found: ";
-        int said = message.indexOf(joint);
-        String loss = said < 0 ? message : message.substring(0, said);
+    /**
+     * Appends to this worker loss the reason why no other route was found, replacing any earlier
+     * such reason.
+     */
+    public Problem withoutRoute(Problem cause) {
+        String separator = " No other route was found: ";
+        int index = message.indexOf(separator);
+        String loss = index < 0 ? message : message.substring(0, index);
         return new Problem(
                 kind,
-                loss + joint + why.message,
+                loss + separator + cause.message,
                 field,
-                Math.max(retryAfterMillis, why.retryAfterMillis));
+                Math.max(retryAfterMillis, cause.retryAfterMillis));
     }
 
-    /** A problem without a field at fault. */
+    /** Creates a problem that refers to no request field. */
     public static Problem of(Kind kind, String message) {
         return new Problem(kind, message, "", 0);
     }
 
-    /** A problem with one field of the request. */
+    /** Creates an {@code INVALID_REQUEST} problem for one request field. */
     public static Problem inField(String field, String message) {
         return new Problem(Kind.INVALID_REQUEST, message, field, 0);
     }

@@ -3,11 +3,11 @@ package coop.sahkar.proto;
 import coop.sahkar.proto.v1.ProtocolVersion;
 import java.util.Optional;
 
-/** Whether two ends of a connection understand each other. */
+/** Checks that two ends of a connection have compatible protocol versions. */
 public final class ProtocolVersions {
     private ProtocolVersions() {}
 
-    /** What this side says of itself. */
+    /** The version range that this side announces. */
     public static ProtocolVersion ours() {
         return ProtocolVersion.newBuilder()
                 .setSpeaks(Limits.PROTOCOL_VERSION)
@@ -16,43 +16,44 @@ public final class ProtocolVersions {
     }
 
     /**
-     * Compares what the other side said with what is spoken here.
+     * Compares a peer's version range with this side's.
      *
-     * @param theirs what the other side said
-     * @param who how to call the other side in the sentence, e.g. {@code worker w1}
-     * @return why the two cannot work together and which of them to upgrade; empty when they can
+     * @param theirs the range that the peer announced
+     * @param peerName the peer's name in the error message, for example {@code worker w1}
+     * @return the incompatibility and which side to upgrade; empty if they are compatible
      */
-    public static Optional<Problem> check(ProtocolVersion theirs, String who) {
-        return check(theirs, who, ours());
+    public static Optional<Problem> check(ProtocolVersion theirs, String peerName) {
+        return check(theirs, peerName, ours());
     }
 
-    static Optional<Problem> check(ProtocolVersion theirs, String who, ProtocolVersion ours) {
-        int speaks = theirs.getSpeaks();
-        int understandsFrom = theirs.getUnderstandsFrom();
-        if (speaks < 1 || understandsFrom < 1 || understandsFrom > speaks) {
+    static Optional<Problem> check(ProtocolVersion theirs, String peerName, ProtocolVersion ours) {
+        int version = theirs.getSpeaks();
+        int minVersion = theirs.getUnderstandsFrom();
+        if (version < 1 || minVersion < 1 || minVersion > version) {
             return Optional.of(
                     Problem.of(
                             Problem.Kind.PROTOCOL,
-                            who + " does not say which protocol it speaks; is it Sahkar at all?"));
+                            peerName
+                                    + " does not say which protocol it speaks; is it Sahkar at all?"));
         }
-        if (speaks < ours.getUnderstandsFrom()) {
+        if (version < ours.getUnderstandsFrom()) {
             return Optional.of(
                     Problem.of(
                             Problem.Kind.PROTOCOL,
                             "%s speaks protocol %s, too old for this side, which understands %s to %s; upgrade %s."
                                     .formatted(
-                                            who,
-                                            speaks,
+                                            peerName,
+                                            version,
                                             ours.getUnderstandsFrom(),
                                             ours.getSpeaks(),
-                                            who)));
+                                            peerName)));
         }
-        if (understandsFrom > ours.getSpeaks()) {
+        if (minVersion > ours.getSpeaks()) {
             return Optional.of(
                     Problem.of(
                             Problem.Kind.PROTOCOL,
                             "%s understands protocol %s to %s, this side speaks %s; upgrade this side."
-                                    .formatted(who, understandsFrom, speaks, ours.getSpeaks())));
+                                    .formatted(peerName, minVersion, version, ours.getSpeaks())));
         }
         return Optional.empty();
     }

@@ -3,20 +3,20 @@ package coop.sahkar.proto;
 import java.util.Optional;
 
 /**
- * Where a worker that can't be dialled is reached: {@code relay://host:port/worker}.
+ * The address of a worker that accepts no direct connections: {@code relay://host:port/worker}.
  *
- * @param coordinator the coordinator that relays, {@code host:port}
- * @param workerId the worker behind it
+ * @param coordinator the relaying coordinator, {@code host:port}
+ * @param workerId the worker's id
  */
 public record RelayEndpoint(String coordinator, String workerId) {
     private static final String SCHEME = "relay://";
 
-    /** Whether an endpoint of a route leads through a relay. */
+    /** Whether a route's endpoint is a relay address. */
     public static boolean relayed(String endpoint) {
         return endpoint.startsWith(SCHEME);
     }
 
-    /** Reads an endpoint of a route; empty when it is not one of a relay. */
+    /** Parses a route's endpoint; empty if it is not a relay address. */
     public static Optional<RelayEndpoint> read(String endpoint) {
         int slash = endpoint.lastIndexOf('/');
         if (!relayed(endpoint) || slash <= SCHEME.length() || slash == endpoint.length() - 1) {
@@ -27,7 +27,7 @@ public record RelayEndpoint(String coordinator, String workerId) {
                         endpoint.substring(SCHEME.length(), slash), endpoint.substring(slash + 1)));
     }
 
-    /** As routes have it. */
+    /** The endpoint as it appears in routes. */
     @Override
     public String toString() {
         return SCHEME + coordinator + "/" + workerId;

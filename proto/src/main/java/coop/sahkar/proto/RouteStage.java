@@ -1,10 +1,10 @@
 package coop.sahkar.proto;
 
 /**
- * One worker's place in a route.
+ * One stage of a route.
  *
- * @param workerId who serves it
- * @param endpoint where it is reached, {@code host:port} or a {@link RelayEndpoint}
- * @param span its blocks
+ * @param workerId the worker that serves the stage
+ * @param endpoint the worker's address, {@code host:port} or a {@link RelayEndpoint}
+ * @param span the stage's blocks
  */
 public record RouteStage(String workerId, String endpoint, Span span) {}

@@ -1,13 +1,13 @@
 package coop.sahkar.proto;
 
 /**
- * A ticket as it was signed. Protobuf encodings are not canonical, so the exact bytes are kept and
- * passed on.
+ * A signed ticket. Protobuf encodings are not canonical, so the exact bytes are kept and forwarded.
  *
- * @param ticket the ticket, read from {@code bytes}
- * @param bytes the bytes that were signed; not to be changed
- * @param signature Ed25519 signature over {@code bytes}; not to be changed
- * @param keyId which key signed
+ * @param ticket the ticket parsed from {@code bytes}
+ * @param bytes the signed bytes; do not modify
+ * @param signature the Ed25519 signature over {@code bytes}; do not modify
+ * @param keyId the id of the signing key
  */
-@SuppressWarnings("ArrayRecordComponent") // compared by identity only; copying per message is waste
+@SuppressWarnings(
+        "ArrayRecordComponent") // compared by identity only; a copy per message would be wasteful
 public record SealedTicket(Ticket ticket, byte[] bytes, byte[] signature, String keyId) {}

@@ -3,8 +3,7 @@ package coop.sahkar.proto;
 import java.util.HexFormat;
 
 /**
- * Names one session in the whole pool: 128 random bits, drawn by the coordinator that signs its
- * ticket.
+ * A pool-wide session id: 128 random bits chosen by the coordinator that signs the ticket.
  *
  * @param high the first 64 bits
  * @param low the last 64 bits

@@ -1,51 +1,50 @@
 package coop.sahkar.proto;
 
 /**
- * What llama.cpp takes for a shard besides weights, keys and values, at the most. One formula for
- * the planner, which gives shards to workers, and for workers, which refuse what does not fit: so a
- * worker has room for what was planned.
+ * An upper bound on the memory that llama.cpp needs for a shard besides weights and KV cache. The
+ * planner and the workers use this same formula, so a worker always has room for its assignment.
  *
- * @param width floats of one hidden state
- * @param vocabulary tokens
- * @param attentionHeads query heads of a block
+ * @param width the number of floats in one hidden state
+ * @param vocabulary the vocabulary size
+ * @param attentionHeads query heads per block
  */
 public record ShardBuffers(int width, int vocabulary, int attentionHeads) {
     /**
-     * Rows of one batch: a chunk of a prompt, or decode rows of many sessions beside half of one.
-     * The buffers grow with it, by a float for every KV cell and query head.
+     * Rows per batch: a prefill chunk, or half a chunk plus the decode rows of many sessions. Each
+     * row adds one float per KV cell and query head to the buffers.
      */
     public static final int MAX_ROWS = 128;
 
-    /** Activations that are kept at one time, in widths of a row. */
+    /** The activations that are live at once, in multiples of the model width per row. */
     private static final int WIDTHS_PER_ROW = 16;
 
-    private static final int USUAL_HEAD_LENGTH = 64;
+    private static final int DEFAULT_HEAD_DIM = 64;
 
-    /** What a context takes besides: graph, threads, samplers. */
+    /** The fixed overhead of a context: graph, threads and samplers. */
     private static final long BASE_BYTES = 16L << 20;
 
     /**
-     * Of a model as its manifest describes it.
+     * Creates the estimate from a manifest's values.
      *
-     * @param attentionHeads 0 where that is not said
+     * @param attentionHeads 0 if unknown
      */
     public static ShardBuffers of(int width, int vocabulary, long attentionHeads) {
-        long heads = attentionHeads > 0 ? attentionHeads : width / USUAL_HEAD_LENGTH;
+        long heads = attentionHeads > 0 ? attentionHeads : width / DEFAULT_HEAD_DIM;
         return new ShardBuffers(
                 width, vocabulary, (int) Math.min(heads, Limits.MAX_ATTENTION_HEADS));
     }
 
     /**
-     * Bytes for one shard.
+     * The buffer bytes for one shard.
      *
-     * @param tail whether it holds the last block, and so computes logits
-     * @param kvCells positions its KV cache holds
+     * @param tail whether the shard holds the last block and so computes logits
+     * @param kvCells the KV cache size in positions
      */
     public long bytes(boolean tail, int kvCells) {
         return bytes(tail, kvCells, MAX_ROWS);
     }
 
-    /** The same for batches of at most so many rows. */
+    /** The buffer bytes for one shard with batches of at most {@code rows} rows. */
     public long bytes(boolean tail, int kvCells, int rows) {
         long scores = (long) kvCells * attentionHeads;
         long perRow = scores + (tail ? vocabulary : 0) + (long) WIDTHS_PER_ROW * width;

@@ -25,7 +25,7 @@ public record Span(int first, int end) implements Comparable<Span> {
         return first <= block && block < end;
     }
 
-    /** Whether a block lies in both. */
+    /** Whether the spans share a block. */
     public boolean overlaps(Span other) {
         return first < other.end && other.first < end;
     }
@@ -46,7 +46,7 @@ public record Span(int first, int end) implements Comparable<Span> {
         return byFirst != 0 ? byFirst : Integer.compare(end, other.end);
     }
 
-    /** As people write it: {@code [0, 8)}. */
+    /** Formats the span as {@code [0, 8)}. */
     @Override
     public String toString() {
         return "[" + first + ", " + end + ")";

@@ -2,16 +2,17 @@ package coop.sahkar.proto;
 
 import io.grpc.Status;
 
-/** How a call ended, in words. */
+/** Formats a gRPC status as a human-readable reason. */
 public final class SpokenStatus {
-    /** What gRPC's native network code puts before the system's words. */
-    private static final String CALL = "^\\w+\\(\\.\\.\\) failed with error\\(-?\\d+\\): ";
+    /** The prefix that gRPC's native transport adds to an operating system error. */
+    private static final String SYSCALL_PREFIX =
+            "^\\w+\\(\\.\\.\\) failed with error\\(-?\\d+\\): ";
 
     private SpokenStatus() {}
 
     /**
-     * What the other end said; where it could not be asked, what kept it from that, such as {@code
-     * Connection refused}, and not gRPC's {@code io exception}.
+     * Returns the peer's description or, for a transport failure, the root cause, such as {@code
+     * Connection refused} instead of gRPC's {@code io exception}.
      */
     public static String of(Status status) {
         Throwable root = status.getCause();
@@ -19,12 +20,12 @@ public final class SpokenStatus {
             root = root.getCause();
         }
         if (root != null && root.getMessage() != null) {
-            return root.getMessage().replaceFirst(CALL, "");
+            return root.getMessage().replaceFirst(SYSCALL_PREFIX, "");
         }
         if (status.getCode() == Status.Code.UNIMPLEMENTED) {
             return "what listens there is another kind of node, or of an older release";
         }
-        String said = status.getDescription();
-        return said == null ? status.getCode().toString() : said;
+        String description = status.getDescription();
+        return description == null ? status.getCode().toString() : description;
     }
 }

@@ -2,12 +2,12 @@ package coop.sahkar.proto;
 
 import java.util.List;
 
-/** Spans of time as people say them: {@code 7 days}, {@code 90 minutes}, {@code 45 s}. */
+/** Formats durations for people: {@code 7 days}, {@code 90 minutes}, {@code 45 s}. */
 public final class SpokenTime {
     private static final long SECOND = 1_000;
 
-    /** Shorter spans are said in the unit before. */
-    private static final int FEW = 2;
+    /** An inexact duration below this many units uses the next smaller unit. */
+    private static final int MIN_ROUNDED_COUNT = 2;
 
     private record Unit(String name, long millis) {}
 
@@ -20,14 +20,15 @@ public final class SpokenTime {
     private SpokenTime() {}
 
     /**
-     * In the largest unit that tells it whole, else in one that is off by less than a half.
+     * Formats a duration in the largest unit that divides it exactly or fits at least twice,
+     * rounding to the nearest.
      *
-     * @param millis 0 or more; less than a second counts as one
+     * @param millis 0 or more; seconds are rounded up
      */
     public static String of(long millis) {
         for (Unit unit : UNITS) {
-            boolean whole = millis > 0 && millis % unit.millis == 0;
-            if (whole || millis >= FEW * unit.millis) {
+            boolean exact = millis > 0 && millis % unit.millis == 0;
+            if (exact || millis >= MIN_ROUNDED_COUNT * unit.millis) {
                 long count = Math.round((double) millis / unit.millis);
                 return count + " " + unit.name + (count == 1 ? "" : "s");
             }

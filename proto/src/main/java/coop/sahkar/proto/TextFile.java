@@ -8,40 +8,41 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** Reads text as people save it: with a mark at the beginning, and lines that end as on Windows. */
+/** Reads user-edited text files, which may have a byte order mark and Windows line endings. */
 public final class TextFile {
     private TextFile() {}
 
     /**
-     * A file's text, its lines ending in {@code \n}.
+     * Returns a file's text with line endings normalized to {@code \n}.
      *
-     * @throws IOException if it cannot be read, or is neither UTF-8 nor UTF-16 with its mark
+     * @throws IOException if it cannot be read, or is neither UTF-8 nor UTF-16 with a byte order
+     *     mark
      */
     public static String read(Path path) throws IOException {
         byte[] bytes = Files.readAllBytes(path);
         Charset charset = StandardCharsets.UTF_8;
-        int mark = 0;
+        int bomLength = 0;
         if (startsWith(bytes, 0xEF, 0xBB, 0xBF)) {
-            mark = 3;
+            bomLength = 3;
         } else if (startsWith(bytes, 0xFF, 0xFE)) {
-            mark = 2;
+            bomLength = 2;
             charset = StandardCharsets.UTF_16LE;
         } else if (startsWith(bytes, 0xFE, 0xFF)) {
-            mark = 2;
+            bomLength = 2;
             charset = StandardCharsets.UTF_16BE;
         }
         try {
-            ByteBuffer rest = ByteBuffer.wrap(bytes, mark, bytes.length - mark);
-            String text = charset.newDecoder().decode(rest).toString();
+            ByteBuffer content = ByteBuffer.wrap(bytes, bomLength, bytes.length - bomLength);
+            String text = charset.newDecoder().decode(content).toString();
             return text.replace("\r\n", "\n").replace('\r', '\n');
         } catch (CharacterCodingException e) {
             throw new IOException("it is no text; save it as UTF-8", e);
         }
     }
 
-    private static boolean startsWith(byte[] bytes, int... start) {
-        for (int i = 0; i < start.length; i++) {
-            if (i >= bytes.length || (bytes[i] & 0xFF) != start[i]) {
+    private static boolean startsWith(byte[] bytes, int... prefix) {
+        for (int i = 0; i < prefix.length; i++) {
+            if (i >= bytes.length || (bytes[i] & 0xFF) != prefix[i]) {
                 return false;
             }
         }

@@ -3,19 +3,18 @@ package coop.sahkar.proto;
 import java.util.List;
 
 /**
- * The right to open one session along one route. Coordinators sign it, workers check it; it is all
- * a worker needs to know of a session.
+ * The authorization to open one session along one route. Coordinators sign it and workers verify
+ * it; it holds everything that a worker needs to know about the session.
  *
- * @param session the session
- * @param epoch number of its route, from 1; a repair makes the next one
+ * @param session the session id
+ * @param epoch the route's number, from 1; each repair increments it
  * @param modelId {@code name@digest}
- * @param blockCount blocks of the model
- * @param stages the route, in order; a worker may be several of them
- * @param account whom the session is for, as a mark that only the coordinator can read; empty for
- *     nobody in particular
- * @param maxPositions most positions, prompt and answer together
- * @param expiresAtMillis Unix time after which no stage lets the session in
- * @param generation the placement that the route was drawn from
+ * @param blockCount the number of blocks in the model
+ * @param stages the route, in order; one worker may be several stages
+ * @param account an opaque account marker that only the coordinator can read; empty for none
+ * @param maxPositions the maximum length, prompt and completion together
+ * @param expiresAtMillis the Unix time after which stages reject the session
+ * @param generation the placement that the route was selected from
  * @param extendedSampling whether every worker of the route supports {@link ExtendedSampling};
  *     repairs must preserve this
  */
@@ -56,10 +55,10 @@ public record Ticket(
     }
 
     /**
-     * Checks the ticket's shape.
+     * Validates the ticket.
      *
-     * @throws IllegalArgumentException in a sentence, if the spans do not cover the model exactly
-     *     once, or a number is out of its bounds
+     * @throws IllegalArgumentException if the spans do not cover the model exactly once, or a
+     *     number is out of range
      */
     public Ticket {
         stages = List.copyOf(stages);
@@ -83,9 +82,9 @@ public record Ticket(
         return stages.get(stages.size() - 1);
     }
 
-    private static void require(boolean holds, String what) {
-        if (!holds) {
-            throw new IllegalArgumentException("not a valid session ticket: " + what);
+    private static void require(boolean condition, String message) {
+        if (!condition) {
+            throw new IllegalArgumentException("not a valid session ticket: " + message);
         }
     }
 }

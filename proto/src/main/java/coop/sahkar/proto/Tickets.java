@@ -13,7 +13,7 @@ import java.security.spec.X509EncodedKeySpec;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Signs session tickets and checks them. Stateless. */
+/** Signs and verifies session tickets. Stateless. */
 public final class Tickets {
     private static final String ALGORITHM = "Ed25519";
     private static final int SIGNATURE_BYTES = 64;
@@ -23,16 +23,20 @@ public final class Tickets {
 
     private Tickets() {}
 
-    /** What looking at a signed ticket came to. */
+    /** The result of verifying a signed ticket. */
     public sealed interface Opened {}
 
-    /** The ticket is genuine and in time. */
+    /** The ticket is authentic and has not expired. */
     public record Valid(SealedTicket ticket) implements Opened {}
 
-    /** It is genuine but too late; {@code UNAUTHORIZED}. What it says of the route is true. */
+    /**
+     * The ticket is authentic but expired ({@code UNAUTHORIZED}). Its route can still be trusted.
+     */
     public record Expired(SealedTicket ticket, Problem problem) implements Opened {}
 
-    /** It proves nothing, and why: {@code UNAUTHORIZED}, or {@code PROTOCOL} when unreadable. */
+    /**
+     * The ticket cannot be trusted: {@code UNAUTHORIZED}, or {@code PROTOCOL} if it is malformed.
+     */
     public record Refused(Problem problem) implements Opened {}
 
     /**
@@ -52,7 +56,7 @@ public final class Tickets {
         }
     }
 
-    /** The signed ticket as it travels; shares the bytes. */
+    /** Converts to the wire message without copying the bytes. */
     public static SignedTicket toWire(SealedTicket sealed) {
         return SignedTicket.newBuilder()
                 .setTicket(UnsafeByteOperations.unsafeWrap(sealed.bytes()))
@@ -62,10 +66,10 @@ public final class Tickets {
     }
 
     /**
-     * Checks a ticket that came over the wire.
+     * Verifies a ticket received over the wire.
      *
-     * @param keys the public key of a key id, or null when it is not known
-     * @param nowMillis the time now, Unix milliseconds
+     * @param keys maps a key id to its public key, or to null if it is unknown
+     * @param nowMillis the current Unix time
      */
     public static Opened open(
             SignedTicket wire, Function<String, @Nullable PublicKey> keys, long nowMillis) {
@@ -93,7 +97,7 @@ public final class Tickets {
     private static Opened open(SignedTicket wire, PublicKey key, long nowMillis) {
         byte[] bytes = wire.getTicket().toByteArray();
         byte[] signature = wire.getSignature().toByteArray();
-        if (!verifies(bytes, signature, key)) {
+        if (!verify(bytes, signature, key)) {
             return refused(
                     Problem.Kind.UNAUTHORIZED,
                     "The session ticket's signature is wrong; it was forged or damaged.");
@@ -131,14 +135,14 @@ public final class Tickets {
         }
     }
 
-    private static boolean verifies(byte[] bytes, byte[] signature, PublicKey key) {
+    private static boolean verify(byte[] bytes, byte[] signature, PublicKey key) {
         try {
             Signature verifier = Signature.getInstance(ALGORITHM);
             verifier.initVerify(key);
             verifier.update(bytes);
             return verifier.verify(signature);
         } catch (GeneralSecurityException e) {
-            return false; // a signature that is not even well-formed
+            return false; // a malformed signature
         }
     }
 

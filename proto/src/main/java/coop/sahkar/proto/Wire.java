@@ -7,9 +7,9 @@ import coop.sahkar.proto.v1.SpanMessage;
 import java.util.Optional;
 
 /**
- * Small values between the domain and the wire. Reading checks bounds: what is out of them throws
- * {@link IllegalArgumentException} with a sentence, for the adapter that reads the whole message to
- * turn into a refusal.
+ * Converts small values between domain types and protobuf messages. An out-of-range value throws
+ * {@link IllegalArgumentException}, which the adapter for the enclosing message turns into a
+ * rejection.
  */
 public final class Wire {
     private Wire() {}
@@ -43,7 +43,7 @@ public final class Wire {
         };
     }
 
-    /** The codec, or empty for one that is not known here. */
+    /** Converts from the wire; empty for an unknown codec. */
     public static Optional<HiddenCodec> fromWire(HiddenCodecMessage codec) {
         return switch (codec) {
             case HIDDEN_CODEC_F32 -> Optional.of(HiddenCodec.F32);
@@ -61,7 +61,7 @@ public final class Wire {
                 .build();
     }
 
-    /** Never fails: what a newer peer says in an unknown code counts as {@code INTERNAL}. */
+    /** Never fails: an unknown code from a newer peer maps to {@code INTERNAL}. */
     public static Problem fromWire(coop.sahkar.proto.v1.Problem problem) {
         String field = problem.getField();
         return new Problem(
@@ -108,11 +108,11 @@ public final class Wire {
         };
     }
 
-    static void requireLength(String text, int least, int most, String what) {
-        if (text.length() < least || text.length() > most) {
+    static void requireLength(String text, int min, int max, String fieldName) {
+        if (text.length() < min || text.length() > max) {
             throw new IllegalArgumentException(
                     "%s must have %s to %s characters, not %s"
-                            .formatted(what, least, most, text.length()));
+                            .formatted(fieldName, min, max, text.length()));
         }
     }
 }

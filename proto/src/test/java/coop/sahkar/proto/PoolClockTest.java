@@ -46,10 +46,10 @@ class PoolClockTest {
     void aJumpThatLastsIsBelieved(long jump) {
         set.addAndGet(jump);
         assertThat(clock.latestUnixMillis() - clock.earliestUnixMillis()).isEqualTo(HOUR);
-        pass(PoolClock.BELIEVED_MILLIS);
+        pass(PoolClock.ACCEPT_JUMP_MILLIS);
         assertThat(clock.earliestUnixMillis()).isEqualTo(set.get());
         assertThat(clock.latestUnixMillis()).isEqualTo(set.get());
-        assertThat(clock.monotonicMillis()).isEqualTo(START + PoolClock.BELIEVED_MILLIS);
+        assertThat(clock.monotonicMillis()).isEqualTo(START + PoolClock.ACCEPT_JUMP_MILLIS);
     }
 
     @Test

@@ -10,68 +10,68 @@ import java.time.LocalDate;
 import java.util.List;
 import java.util.Optional;
 
-/** The free providers this library knows of. */
+/** The catalog of known providers with a free tier. */
 public final class Catalog {
     private static final String RESOURCE = "providers.json";
 
     private Catalog() {}
 
-    /** All of them. */
+    /** Returns all catalog entries. */
     public static List<FreeProvider> all() {
         try (InputStream in = Catalog.class.getResourceAsStream(RESOURCE)) {
             if (in == null) {
                 throw new IllegalStateException(RESOURCE + " is missing from this library");
             }
-            return read(new String(in.readAllBytes(), StandardCharsets.UTF_8));
+            return parse(new String(in.readAllBytes(), StandardCharsets.UTF_8));
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    /** One of them by name. */
+    /** Looks up an entry by name. */
     public static Optional<FreeProvider> named(String name) {
         return all().stream().filter(p -> p.name().equals(name)).findFirst();
     }
 
     /**
-     * Reads a catalog.
+     * Parses a catalog.
      *
-     * @throws IllegalArgumentException if something is missing, a source above all
+     * @throws IllegalArgumentException if a required field, such as a fact's source, is missing
      */
-    static List<FreeProvider> read(String text) {
+    static List<FreeProvider> parse(String text) {
         return Json.parse(text)
                 .orElseThrow(() -> new IllegalArgumentException("the catalog is no JSON"))
                 .get("providers")
                 .elements()
                 .stream()
-                .map(Catalog::provider)
+                .map(Catalog::parseProvider)
                 .toList();
     }
 
-    private static FreeProvider provider(Json json) {
+    private static FreeProvider parseProvider(Json json) {
         Json limits = json.get("limits");
-        String lengthName = json.get("lengthName").text();
+        String maxTokensField = json.get("lengthName").text();
         return new FreeProvider(
                 required(json, "name"),
                 required(json, "title"),
                 required(json, "key"),
-                fact(json, "baseUrl"),
-                fact(json, "model"),
-                fact(json, "context"),
-                fact(json, "limits"),
+                parseFact(json, "baseUrl"),
+                parseFact(json, "model"),
+                parseFact(json, "context"),
+                parseFact(json, "limits"),
                 Allowance.requests(
                                 limits.get("requestsPerMinute").integer(),
                                 limits.get("requestsPerDay").integer())
                         .tokens(
                                 limits.get("tokensPerMinute").integer(),
                                 limits.get("tokensPerDay").integer()),
-                fact(json, "retention"),
-                fact(json, "training"),
-                lengthName.isEmpty() ? "max_tokens" : lengthName,
+                parseFact(json, "retention"),
+                parseFact(json, "training"),
+                maxTokensField.isEmpty() ? "max_tokens" : maxTokensField,
                 !json.get("streamUsage").isPresent() || json.get("streamUsage").isTrue());
     }
 
-    private static Fact fact(Json json, String name) {
+    private static Fact parseFact(Json json, String name) {
         Json fact = json.get(name);
         return new Fact(
                 required(fact, "value"),

@@ -3,12 +3,12 @@ package coop.sahkar.client.catalog;
 import java.time.LocalDate;
 
 /**
- * Something said of a provider.
+ * A claim about a provider, with its source.
  *
- * @param value what is said
- * @param source where it was read
- * @param date when it was read
- * @param verified whether the source is the provider's own
- * @param note what a reader should know besides; may be empty
+ * @param value the claim
+ * @param source where it was found
+ * @param date when it was checked
+ * @param verified whether the source is the provider itself
+ * @param note additional remarks; may be empty
  */
 public record Fact(String value, String source, LocalDate date, boolean verified, String note) {}

@@ -7,20 +7,20 @@ import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Provider;
 
 /**
- * A service that answers for free within limits.
+ * A service with a rate-limited free tier.
  *
- * @param name short, for command lines
- * @param title what it is
- * @param keyVariable environment variable where its key is by custom
- * @param baseUrl where it listens
+ * @param name a short name for command lines
+ * @param title the display name
+ * @param keyVariable the conventional environment variable for its API key
+ * @param baseUrl the base URL of its API
  * @param model one of its models
- * @param context longest context of that model, in tokens; 0: not known
- * @param limits in words
- * @param allowance the same in numbers, as far as they are known
- * @param retention what it keeps
- * @param training whether it trains on what it is sent: yes, no or unknown
- * @param lengthName what it calls the answer's length
- * @param streamUsage whether it takes {@code stream_options}
+ * @param context that model's context length in tokens; 0 if unknown
+ * @param limits the rate limits, as text
+ * @param allowance the rate limits as numbers, where known
+ * @param retention its data retention policy
+ * @param training whether it trains on request data: yes, no or unknown
+ * @param lengthName its name for the {@code max_tokens} field
+ * @param streamUsage whether it accepts {@code stream_options}
  */
 public record FreeProvider(
         String name,
@@ -36,7 +36,10 @@ public record FreeProvider(
         String lengthName,
         boolean streamUsage) {
 
-    /** What the training policy means for privacy; only a verified no is one. */
+    /**
+     * Returns the privacy classification of the training policy; "no" counts only if it is
+     * verified.
+     */
     public DataUse dataUse() {
         return switch (training.value()) {
             case "yes" -> DataUse.TRAINING;
@@ -46,20 +49,23 @@ public record FreeProvider(
     }
 
     /**
-     * The provider, kept within its free limits.
+     * Creates a provider that stays within the free tier's limits.
      *
-     * @param key empty: none is sent
-     * @param wanted the model to ask; empty: the catalog's
-     * @param aliases names of that model in requests
+     * @param key the API key; empty to send none
+     * @param modelName the model to use; empty for the catalog's model
+     * @param aliases other names that requests may use for that model
      */
-    public Provider provider(String key, String wanted, String... aliases) {
-        Offer offer = Offer.of(wanted.isEmpty() ? model.value() : wanted).alias(aliases);
-        boolean known = wanted.isEmpty() || wanted.equals(model.value());
+    public Provider provider(String key, String modelName, String... aliases) {
+        Offer offer = Offer.of(modelName.isEmpty() ? model.value() : modelName).alias(aliases);
+        boolean isCatalogModel = modelName.isEmpty() || modelName.equals(model.value());
         OpenAiProvider provider =
                 OpenAiProvider.at(baseUrl.value())
                         .name(name)
                         .key(key)
-                        .offers(known ? offer.context(Integer.parseInt(context.value())) : offer)
+                        .offers(
+                                isCatalogModel
+                                        ? offer.context(Integer.parseInt(context.value()))
+                                        : offer)
                         .dataUse(dataUse())
                         .allowance(allowance)
                         .lengthName(lengthName);

@@ -1,6 +1,6 @@
 /**
- * Services that answer for free, as data: what is known of each, where and when it was read. The
- * data is in {@code providers.json}.
+ * A catalog of services with a free tier; every fact has a source and a date. The data is in {@code
+ * providers.json}.
  */
 @NullMarked
 package coop.sahkar.client.catalog;

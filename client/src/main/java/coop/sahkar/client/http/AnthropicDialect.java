@@ -15,12 +15,13 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Anthropic's Messages API.
+ * Encodes requests for Anthropic's Messages API.
  *
- * @param usualLength tokens asked for when the caller names no length, which this API demands
+ * @param defaultMaxTokens the {@code max_tokens} to send if the caller sets none; this API requires
+ *     the field
  */
-record AnthropicDialect(String key, int usualLength) implements Dialect {
-    private static final String VERSION = "2023-06-01";
+record AnthropicDialect(String key, int defaultMaxTokens) implements Dialect {
+    private static final String API_VERSION = "2023-06-01";
 
     @Override
     public String path(Call call) {
@@ -30,7 +31,7 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
     @Override
     public SortedMap<String, String> headers() {
         SortedMap<String, String> headers = new TreeMap<>();
-        headers.put("anthropic-version", VERSION);
+        headers.put("anthropic-version", API_VERSION);
         if (!key.isEmpty()) {
             headers.put("x-api-key", key);
         }
@@ -38,7 +39,7 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
     }
 
     @Override
-    public ResponseParser reading(String service) {
+    public ResponseParser newParser(String service) {
         return new AnthropicResponseParser(service);
     }
 
@@ -46,12 +47,12 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
     public String body(Call call) {
         GenerationOptions options = call.request().options();
         List<ChatMessage> messages =
-                call.request().input() instanceof Input.Conversation said
-                        ? said.messages()
+                call.request().input() instanceof Input.Conversation conversation
+                        ? conversation.messages()
                         : List.of(ChatMessage.user(((Input.Prompt) call.request().input()).text()));
         Map<String, @Nullable Object> body = new LinkedHashMap<>();
         body.put("model", call.model());
-        body.put("max_tokens", call.maxTokens() > 0 ? call.maxTokens() : usualLength);
+        body.put("max_tokens", call.maxTokens() > 0 ? call.maxTokens() : defaultMaxTokens);
         String system =
                 messages.stream()
                         .filter(m -> m.role() == ChatMessage.Role.SYSTEM)
@@ -62,7 +63,8 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
         }
         body.put("messages", turns(messages, call.delivered()));
         body.put("stream", true);
-        // Models take one of the two at most, 0 to 1, and the newest take none.
+        // Models accept at most one of temperature and top_p, from 0 to 1; the newest accept
+        // neither.
         if (options.temperature() != 1) {
             body.put("temperature", Math.min(1, options.temperature()));
         } else if (options.topP() != 1) {
@@ -81,37 +83,37 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
     }
 
     /**
-     * One turn for all that one side says in a row: the results of several calls belong together.
-     * Messages without content are left out, which this API refuses.
+     * Merges consecutive messages of the same role into one turn, so that the results of parallel
+     * tool calls stay together. Omits empty messages, which this API rejects.
      */
     private static List<Object> turns(List<ChatMessage> messages, String delivered) {
         List<Object> turns = new ArrayList<>();
         List<Object> parts = new ArrayList<>();
-        String speaker = "user";
+        String currentRole = "user";
         for (ChatMessage message : messages) {
             if (message.role() == ChatMessage.Role.SYSTEM) {
                 continue;
             }
             String role = message.role() == ChatMessage.Role.ASSISTANT ? "assistant" : "user";
-            if (!role.equals(speaker)) {
-                end(turns, speaker, parts);
+            if (!role.equals(currentRole)) {
+                addTurn(turns, currentRole, parts);
                 parts = new ArrayList<>();
-                speaker = role;
+                currentRole = role;
             }
             parts.addAll(
                     message.role() == ChatMessage.Role.TOOL
-                            ? List.of(result(message))
+                            ? List.of(toolResult(message))
                             : parts(message));
         }
-        end(turns, speaker, parts);
-        // This API refuses a beginning that ends with blanks.
+        addTurn(turns, currentRole, parts);
+        // This API rejects an assistant prefill that ends with whitespace.
         if (!delivered.isBlank()) {
-            end(turns, "assistant", List.of(text(delivered.stripTrailing())));
+            addTurn(turns, "assistant", List.of(text(delivered.stripTrailing())));
         }
         return turns;
     }
 
-    private static void end(List<Object> turns, String role, List<Object> parts) {
+    private static void addTurn(List<Object> turns, String role, List<Object> parts) {
         if (!parts.isEmpty()) {
             Map<String, Object> turn = new LinkedHashMap<>();
             turn.put("role", role);
@@ -120,17 +122,21 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
         }
     }
 
-    /** Ids that other services gave may have characters that this API refuses. */
-    private static String id(String given) {
-        return given.replaceAll("[^A-Za-z0-9_-]", "_");
+    /** Tool call ids from other providers may contain characters that this API rejects. */
+    private static String sanitizeId(String id) {
+        return id.replaceAll("[^A-Za-z0-9_-]", "_");
     }
 
-    /** This API takes no calls whose arguments are no object, as models write them now and then. */
-    private static Object arguments(String written) {
-        return Json.parse(written)
+    /**
+     * This API requires tool arguments to be a JSON object; wraps anything else that a model
+     * generated.
+     */
+    private static Object arguments(String argumentsJson) {
+        return Json.parse(argumentsJson)
                 .filter(Json::isObject)
                 .<Object>map(json -> json)
-                .orElseGet(() -> written.isBlank() ? Map.of() : Map.of("arguments", written));
+                .orElseGet(() ->
+                        argumentsJson.isBlank() ? Map.of() : Map.of("arguments", argumentsJson));
     }
 
     private static List<Object> parts(ChatMessage message) {
@@ -140,12 +146,12 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
             parts.add(text(message.content()));
         }
         for (var call : message.toolCalls()) {
-            Map<String, Object> use = new LinkedHashMap<>();
-            use.put("type", "tool_use");
-            use.put("id", id(call.id()));
-            use.put("name", call.name());
-            use.put("input", arguments(call.arguments()));
-            parts.add(use);
+            Map<String, Object> toolUse = new LinkedHashMap<>();
+            toolUse.put("type", "tool_use");
+            toolUse.put("id", sanitizeId(call.id()));
+            toolUse.put("name", call.name());
+            toolUse.put("input", arguments(call.arguments()));
+            parts.add(toolUse);
         }
         return parts;
     }
@@ -154,27 +160,27 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
         return Map.of("type", "text", "text", text);
     }
 
-    private static Object result(ChatMessage message) {
+    private static Object toolResult(ChatMessage message) {
         return Map.of(
                 "type",
                 "tool_result",
                 "tool_use_id",
-                id(message.toolCallId()),
+                sanitizeId(message.toolCallId()),
                 "content",
                 message.content());
     }
 
     private static Object image(String url) {
-        int comma = url.indexOf(";base64,");
+        int base64Index = url.indexOf(";base64,");
         Object source =
-                url.startsWith("data:") && comma > 0
+                url.startsWith("data:") && base64Index > 0
                         ? Map.of(
                                 "type",
                                 "base64",
                                 "media_type",
-                                url.substring("data:".length(), comma),
+                                url.substring("data:".length(), base64Index),
                                 "data",
-                                url.substring(comma + ";base64,".length()))
+                                url.substring(base64Index + ";base64,".length()))
                         : Map.of("type", "url", "url", url);
         return Map.of("type", "image", "source", source);
     }
@@ -186,6 +192,6 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
                 "description",
                 tool.description(),
                 "input_schema",
-                OpenAiDialect.schema(tool.parameters(), "parameters of " + tool.name()));
+                OpenAiDialect.parseSchema(tool.parameters(), "parameters of " + tool.name()));
     }
 }

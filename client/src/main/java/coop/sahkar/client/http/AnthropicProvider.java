@@ -5,44 +5,48 @@ import coop.sahkar.client.provider.Provider;
 import java.util.Set;
 
 /**
- * Anthropic's Messages API, or a service that speaks it. Without plain prompts and JSON schemas.
+ * Builds a provider for Anthropic's Messages API or a compatible service. Raw prompts and JSON
+ * schemas are not supported.
  */
 public final class AnthropicProvider extends ServiceBuilder<AnthropicProvider> {
-    /** Where Anthropic listens. */
+    /** The base URL of Anthropic's API. */
     public static final String BASE_URL = "https://api.anthropic.com/v1";
 
-    private static final int USUAL_LENGTH_TOKENS = 2048;
+    private static final int DEFAULT_MAX_TOKENS = 2048;
 
-    private boolean continues;
+    private boolean supportsPrefill;
 
     private AnthropicProvider(String baseUrl) {
         super(baseUrl, Set.of(Feature.CHAT, Feature.TOOLS, Feature.VISION), Set.of("top_k"));
     }
 
-    /** Anthropic itself. */
+    /** Returns a builder for Anthropic's own service. */
     public static AnthropicProvider anthropic() {
         return new AnthropicProvider(BASE_URL).name("anthropic");
     }
 
     /**
-     * Another service that speaks this API.
+     * Returns a builder for a compatible service.
      *
-     * @param baseUrl what comes before {@code /messages}
-     * @throws IllegalArgumentException in a sentence, if it is no URL
+     * @param baseUrl the URL up to {@code /messages}
+     * @throws IllegalArgumentException if the URL is invalid
      */
     public static AnthropicProvider at(String baseUrl) {
         return new AnthropicProvider(baseUrl);
     }
 
-    /** Its models go on with a begun answer; newer ones of Anthropic refuse to. */
+    /**
+     * Declares that the models support assistant prefill, which continues a partial response.
+     * Anthropic's newer models reject it.
+     */
     public AnthropicProvider continuing() {
-        continues = true;
+        supportsPrefill = true;
         return this;
     }
 
-    /** The provider. */
+    /** Builds the provider. */
     public Provider build() {
-        return service(new AnthropicDialect(key(), USUAL_LENGTH_TOKENS), continues);
+        return buildProvider(new AnthropicDialect(key(), DEFAULT_MAX_TOKENS), supportsPrefill);
     }
 
     @Override

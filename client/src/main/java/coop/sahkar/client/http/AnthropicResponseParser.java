@@ -10,20 +10,21 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
-/** Reads one answer of Anthropic's Messages API. */
+/** Parses one response of Anthropic's Messages API. */
 final class AnthropicResponseParser implements Dialect.ResponseParser {
     private final String service;
-    private final ToolCallAccumulator calls = new ToolCallAccumulator();
+    private final ToolCallAccumulator toolCalls = new ToolCallAccumulator();
     private int promptTokens;
-    private int answerTokens;
-    private String ending = "";
+    private int completionTokens;
+    private String stopReason = "";
 
     AnthropicResponseParser(String service) {
         this.service = service;
     }
 
     @Override
-    public List<AnswerEvent> event(String name, String data) throws MalformedResponseException {
+    public List<AnswerEvent> parseEvent(String name, String data)
+            throws MalformedResponseException {
         Json event =
                 Json.parse(data)
                         .filter(Json::isObject)
@@ -31,54 +32,54 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
                                 new MalformedResponseException(
                                         "sent an event that is no JSON object"));
         return switch (event.get("type").text()) {
-            case "message_start" -> start(event.get("message"));
-            case "content_block_start" -> block(event.get("content_block"));
-            case "content_block_delta" -> delta(event.get("delta"));
+            case "message_start" -> onMessageStart(event.get("message"));
+            case "content_block_start" -> onBlockStart(event.get("content_block"));
+            case "content_block_delta" -> onBlockDelta(event.get("delta"));
             case "message_delta" -> {
-                answerTokens = event.get("usage").get("output_tokens").integer();
-                finish(event.get("delta").get("stop_reason").text());
+                completionTokens = event.get("usage").get("output_tokens").integer();
+                setStopReason(event.get("delta").get("stop_reason").text());
                 yield List.of(new AnswerEvent.Alive());
             }
-            case "message_stop" -> end();
+            case "message_stop" -> onEndOfStream();
             case "error" ->
                     List.of(
                             new AnswerEvent.Failed(
-                                    ErrorResponses.inStream(service, event.get("error"))));
-            // New kinds of events may come at any time; they show that it is alive.
+                                    ErrorResponses.ofStreamError(service, event.get("error"))));
+            // Unknown event types may be added at any time; treat them as keep-alives.
             default -> List.of(new AnswerEvent.Alive());
         };
     }
 
     @Override
-    public List<AnswerEvent> whole(Json body) throws MalformedResponseException {
+    public List<AnswerEvent> parseBody(Json body) throws MalformedResponseException {
         if (!body.get("type").text().equals("message")) {
             throw new MalformedResponseException("sent JSON without an answer in it");
         }
-        List<AnswerEvent> events = new ArrayList<>(start(body));
+        List<AnswerEvent> events = new ArrayList<>(onMessageStart(body));
         for (Json block : body.get("content").elements()) {
-            events.addAll(block(block));
-            calls.append(block.get("input").isObject() ? Json.write(block.get("input")) : "");
+            events.addAll(onBlockStart(block));
+            toolCalls.append(block.get("input").isObject() ? Json.write(block.get("input")) : "");
         }
-        answerTokens = body.get("usage").get("output_tokens").integer();
-        finish(body.get("stop_reason").text());
-        return wholeOr(events, end());
+        completionTokens = body.get("usage").get("output_tokens").integer();
+        setStopReason(body.get("stop_reason").text());
+        return eventsOrFailure(events, onEndOfStream());
     }
 
     @Override
-    public List<AnswerEvent> end() {
-        Optional<FinishReason> reason = FinishReasons.reason(ending);
+    public List<AnswerEvent> onEndOfStream() {
+        Optional<FinishReason> reason = FinishReasons.parse(stopReason);
         if (reason.isEmpty()) {
-            return List.of(FinishReasons.failure(service, ending));
+            return List.of(FinishReasons.failure(service, stopReason));
         }
         return List.of(
                 new AnswerEvent.Finished(
                         reason.get(),
-                        Optional.of(new Completion.Usage(promptTokens, answerTokens)),
+                        Optional.of(new Completion.Usage(promptTokens, completionTokens)),
                         Optional.empty(),
-                        calls.complete(service, null)));
+                        toolCalls.build(service, null)));
     }
 
-    private List<AnswerEvent> start(Json message) {
+    private List<AnswerEvent> onMessageStart(Json message) {
         Json usage = message.get("usage");
         promptTokens =
                 usage.get("input_tokens").integer()
@@ -93,26 +94,26 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
                                 List.of())));
     }
 
-    private List<AnswerEvent> block(Json block) throws MalformedResponseException {
+    private List<AnswerEvent> onBlockStart(Json block) throws MalformedResponseException {
         if (block.get("type").text().equals("tool_use")) {
-            calls.begin(block.get("id").text(), block.get("name").text());
+            toolCalls.startCall(block.get("id").text(), block.get("name").text());
         }
-        return text(block.get("text").text());
+        return textEvents(block.get("text").text());
     }
 
-    private List<AnswerEvent> delta(Json delta) throws MalformedResponseException {
-        calls.append(delta.get("partial_json").text());
-        return text(delta.get("text").text());
+    private List<AnswerEvent> onBlockDelta(Json delta) throws MalformedResponseException {
+        toolCalls.append(delta.get("partial_json").text());
+        return textEvents(delta.get("text").text());
     }
 
-    private static List<AnswerEvent> text(String text) {
+    private static List<AnswerEvent> textEvents(String text) {
         return List.of(
                 text.isEmpty()
                         ? new AnswerEvent.Alive()
                         : new AnswerEvent.Piece(new TextPiece(text, -1, 0)));
     }
 
-    private void finish(String said) {
-        ending = said.isEmpty() ? ending : said;
+    private void setStopReason(String value) {
+        stopReason = value.isEmpty() ? stopReason : value;
     }
 }

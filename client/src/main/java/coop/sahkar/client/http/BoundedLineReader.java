@@ -6,57 +6,57 @@ import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import org.jspecify.annotations.Nullable;
 
-/** Lines of a stream, none longer than the bound, however they are cut into packets. */
+/** Splits a byte stream into lines, enforcing limits on line length and total size. */
 final class BoundedLineReader {
     private static final int CHUNK_BYTES = 8192;
 
     private final InputStream in;
     private final byte[] chunk = new byte[CHUNK_BYTES];
-    private int at;
-    private int filled;
-    private long total;
+    private int position;
+    private int limit;
+    private long totalBytes;
 
     BoundedLineReader(InputStream in) {
         this.in = in;
     }
 
-    /** The next line without its end; null at the end of the stream. */
-    @Nullable String next() throws IOException, MalformedResponseException {
+    /** Returns the next line without its terminator; null at the end of the stream. */
+    @Nullable String readLine() throws IOException, MalformedResponseException {
         ByteArrayOutputStream line = new ByteArrayOutputStream();
         while (true) {
-            if (at == filled && !fill()) {
-                return line.size() == 0 ? null : text(line);
+            if (position == limit && !fill()) {
+                return line.size() == 0 ? null : decode(line);
             }
-            int start = at;
-            while (at < filled && chunk[at] != '\n') {
-                at++;
+            int start = position;
+            while (position < limit && chunk[position] != '\n') {
+                position++;
             }
-            line.write(chunk, start, at - start);
+            line.write(chunk, start, position - start);
             if (line.size() > ResponseLimits.MAX_LINE_BYTES) {
                 throw new MalformedResponseException(
                         "sent a line of more than %s bytes"
                                 .formatted(ResponseLimits.MAX_LINE_BYTES));
             }
-            if (at < filled) {
-                at++;
-                return text(line);
+            if (position < limit) {
+                position++;
+                return decode(line);
             }
         }
     }
 
     private boolean fill() throws IOException, MalformedResponseException {
-        at = 0;
-        filled = Math.max(0, in.read(chunk));
-        total += filled;
-        if (total > ResponseLimits.MAX_STREAM_BYTES) {
+        position = 0;
+        limit = Math.max(0, in.read(chunk));
+        totalBytes += limit;
+        if (totalBytes > ResponseLimits.MAX_STREAM_BYTES) {
             throw new MalformedResponseException(
                     "sent more than %s bytes in one answer"
                             .formatted(ResponseLimits.MAX_STREAM_BYTES));
         }
-        return filled > 0;
+        return limit > 0;
     }
 
-    private static String text(ByteArrayOutputStream line) {
+    private static String decode(ByteArrayOutputStream line) {
         String text = line.toString(StandardCharsets.UTF_8);
         return text.endsWith("\r") ? text.substring(0, text.length() - 1) : text;
     }

@@ -1,13 +1,16 @@
 package coop.sahkar.client.http;
 
-/** How a service is asked to go on with the beginning of an answer in a conversation. */
+/** How a provider is told to continue a partial assistant message (assistant prefill). */
 public enum Continuation {
-    /** It cannot. */
+    /** Not supported. */
     NONE,
-    /** A last message of the model is taken for the beginning of its answer. */
+    /** A trailing assistant message is treated as the start of the response. */
     LAST_MESSAGE,
-    /** That, marked {@code "prefix": true}, as DeepSeek's beta API and Mistral have it. */
+    /**
+     * A trailing assistant message with {@code "prefix": true}, as in DeepSeek's beta API and
+     * Mistral.
+     */
     PREFIX_FLAG,
-    /** That, with {@code continue_final_message}, as vLLM has it. */
+    /** A trailing assistant message with {@code continue_final_message}, as in vLLM. */
     CONTINUE_FLAG
 }

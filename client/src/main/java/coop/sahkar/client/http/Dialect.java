@@ -7,45 +7,48 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.stream.Stream;
 
-/** How a family of services writes requests and answers. */
+/** The request and response format of a family of HTTP APIs. */
 interface Dialect {
-    /** Where a call goes, behind the base URL. */
+    /** Returns the request path, relative to the base URL. */
     String path(Call call);
 
-    /** What is sent there. */
+    /** Returns the JSON request body. */
     String body(Call call);
 
-    /** Headers of every request, the key among them. */
+    /** Returns the headers of every request, including the API key. */
     SortedMap<String, String> headers();
 
-    /** Reads one answer. */
-    ResponseParser reading(String service);
+    /** Creates a parser for one response. */
+    ResponseParser newParser(String service);
 
-    /** One answer being read. Used by one thread. */
+    /** Parses one response. Not thread-safe. */
     interface ResponseParser {
         /**
-         * What an event of the stream means.
+         * Parses one server-sent event.
          *
-         * @throws MalformedResponseException if it cannot be understood
+         * @throws MalformedResponseException if it is malformed
          */
-        List<AnswerEvent> event(String name, String data) throws MalformedResponseException;
+        List<AnswerEvent> parseEvent(String name, String data) throws MalformedResponseException;
 
         /**
-         * What an answer in one piece means.
+         * Parses a non-streamed response.
          *
-         * @throws MalformedResponseException if it cannot be understood
+         * @throws MalformedResponseException if it is malformed
          */
-        List<AnswerEvent> whole(Json body) throws MalformedResponseException;
+        List<AnswerEvent> parseBody(Json body) throws MalformedResponseException;
 
-        /** What it means that the stream ends here; nothing if all was said before. */
-        List<AnswerEvent> end();
+        /**
+         * Returns the final events for a stream that ends here; empty if they were already emitted.
+         */
+        List<AnswerEvent> onEndOfStream();
 
-        /** Of an answer that came in one piece and failed nothing is told but that. */
-        default List<AnswerEvent> wholeOr(List<AnswerEvent> told, List<AnswerEvent> end) {
-            if (end.stream().anyMatch(AnswerEvent.Failed.class::isInstance)) {
-                return end;
+        /** Joins the events of a non-streamed response; if it failed, returns only the failure. */
+        default List<AnswerEvent> eventsOrFailure(
+                List<AnswerEvent> events, List<AnswerEvent> endEvents) {
+            if (endEvents.stream().anyMatch(AnswerEvent.Failed.class::isInstance)) {
+                return endEvents;
             }
-            return Stream.concat(told.stream(), end.stream()).toList();
+            return Stream.concat(events.stream(), endEvents.stream()).toList();
         }
     }
 }

@@ -6,16 +6,17 @@ import java.util.Locale;
 import java.util.regex.Pattern;
 
 /**
- * What a refusal means for the next step. A status alone does not tell: services send an empty
- * account as 400, a rate as 413, an option that one model lacks as a mistake of the caller.
+ * Classifies a provider's error response for retry and failover. The HTTP status alone is not
+ * enough: providers report an empty account as 400, a rate limit as 413, and an option that one
+ * model lacks as a client error.
  *
- * @param kind why
- * @param again whether the same service may take the same request later
- * @param elsewhere whether another service may take it, though the kind is final
+ * @param kind the kind of failure
+ * @param retryable whether the same provider may accept the same request later
+ * @param providerSpecific whether another provider may accept it even though the kind is final
  */
-record ErrorClassification(FailureKind kind, boolean again, boolean elsewhere) {
-    private static final Pattern SPENT =
-            any(
+record ErrorClassification(FailureKind kind, boolean retryable, boolean providerSpecific) {
+    private static final Pattern QUOTA_EXHAUSTED =
+            anyOf(
                     "insufficient[ _](quota|balance|credit|fund)",
                     "credit (balance|limit)",
                     "exceeded_current_quota",
@@ -28,9 +29,9 @@ record ErrorClassification(FailureKind kind, boolean again, boolean elsewhere) {
                     "arrearage",
                     "limit: 0\\b");
 
-    /** Limits that no retry of today outlasts. */
-    private static final Pattern LONG =
-            any(
+    /** Daily, weekly or monthly limits, which outlast any retry. */
+    private static final Pattern LONG_TERM_LIMIT =
+            anyOf(
                     "per[ _-]?(day|month|week)",
                     "by(day|month)",
                     "/ ?(day|month)",
@@ -38,8 +39,8 @@ record ErrorClassification(FailureKind kind, boolean again, boolean elsewhere) {
                     "(daily|monthly|weekly) (\\w+ )?(limit|quota|usage|included|allowance)",
                     "86400");
 
-    private static final Pattern RATE =
-            any(
+    private static final Pattern RATE_LIMITED =
+            anyOf(
                     "rate[ _-]?limit",
                     "too many requests",
                     "throttl",
@@ -48,23 +49,23 @@ record ErrorClassification(FailureKind kind, boolean again, boolean elsewhere) {
                     "requests per min",
                     "\\b[rt]pm\\b");
 
-    /** The request alone is more than a minute allows. */
-    private static final Pattern NEVER_FITS = any("request too large", "must be reduced");
+    /** The request alone exceeds the per-minute limit. */
+    private static final Pattern REQUEST_TOO_LARGE = anyOf("request too large", "must be reduced");
 
-    private static final Pattern BILLING = any("billing");
+    private static final Pattern BILLING = anyOf("billing");
 
-    private static final Pattern KEY =
-            any("api[ _]key[ _](\\w+ )?(invalid|not valid|expired)", "invalid[ _]api[ _]key");
+    private static final Pattern INVALID_KEY =
+            anyOf("api[ _]key[ _](\\w+ )?(invalid|not valid|expired)", "invalid[ _]api[ _]key");
 
-    private static final Pattern MODEL =
-            any(
+    private static final Pattern UNKNOWN_MODEL =
+            anyOf(
                     "model[ _](not[ _]found|decommissioned|terms)",
                     "(unknown|invalid|no such) model\\b",
                     "model \\S+ (does not exist|is not found|was not found|not found)",
                     "not a valid model");
 
-    private static final Pattern CONTEXT =
-            any(
+    private static final Pattern CONTEXT_OVERFLOW =
+            anyOf(
                     "context[ _](length|window|size|limit)",
                     "maximum context",
                     "(prompt|input|request) (is )?too (long|large)",
@@ -75,15 +76,20 @@ record ErrorClassification(FailureKind kind, boolean again, boolean elsewhere) {
                     "string_above_max_length");
 
     private static final Pattern BUSY =
-            any("overloaded", "try again later", "temporarily", "currently loading", "at capacity");
+            anyOf(
+                    "overloaded",
+                    "try again later",
+                    "temporarily",
+                    "currently loading",
+                    "at capacity");
 
-    /** The model wrote what the service could not read; another model may do better. */
-    private static final Pattern GARBLED =
-            any("tool_use_failed", "json_validate_failed", "failed to (call|generate|parse)");
+    /** The provider could not parse the model's output; another model may do better. */
+    private static final Pattern INVALID_MODEL_OUTPUT =
+            anyOf("tool_use_failed", "json_validate_failed", "failed to (call|generate|parse)");
 
-    /** What one service lacks, forbids, or wants back that only it can have given. */
-    private static final Pattern LACKS =
-            any(
+    /** The provider lacks or forbids a feature, or requires state that only it can have issued. */
+    private static final Pattern UNSUPPORTED =
+            anyOf(
                     "(not|n't|only|un)[ _]?(\\w+ )?support",
                     "extra(_forbidden| inputs| fields)",
                     "(unknown|unrecogni[sz]ed|unexpected|unsupported) \\w+",
@@ -97,16 +103,16 @@ record ErrorClassification(FailureKind kind, boolean again, boolean elsewhere) {
                     "thought_signature",
                     "reasoning_content");
 
-    /** What one service does not want to read another may. */
-    private static final Pattern CENSORED =
-            any("content[ _](policy|filter|management)", "moderation", "flagged");
+    /** Content moderation; another provider may accept the request. */
+    private static final Pattern MODERATED =
+            anyOf("content[ _](policy|filter|management)", "moderation", "flagged");
 
-    /** The model is there, but nobody serves it with what the request asks for. */
-    private static final Pattern NO_ENDPOINT = any("no endpoints? .*(support|policy|handle)");
+    /** The model exists, but no endpoint supports what the request needs. */
+    private static final Pattern NO_ENDPOINT = anyOf("no endpoints? .*(support|policy|handle)");
 
-    /** Options of a request, by the names that services call them. */
-    private static final Pattern OPTION =
-            any(
+    /** Request options, as providers name them. */
+    private static final Pattern OPTION_NAME =
+            anyOf(
                     "\\btemperature\\b",
                     "\\b(top|min|typical)_[pka]\\b",
                     "\\b(frequency|presence|repetition|repeat)_penalty\\b",
@@ -117,7 +123,7 @@ record ErrorClassification(FailureKind kind, boolean again, boolean elsewhere) {
                     "['\"`](seed|stop|stream|prefix|strict|tools|n)['\"`]",
                     "^(seed|stop|stream|prefix|tools)\\b");
 
-    private static Pattern any(String... alternatives) {
+    private static Pattern anyOf(String... alternatives) {
         return Pattern.compile(String.join("|", alternatives));
     }
 
@@ -126,87 +132,92 @@ record ErrorClassification(FailureKind kind, boolean again, boolean elsewhere) {
     }
 
     /**
-     * Reads a refusal.
+     * Classifies an error response.
      *
-     * @param status of HTTP
-     * @param field at fault, as the service names it; may be empty
-     * @param words codes and sentences, as the service wrote them
+     * @param status the HTTP status
+     * @param field the invalid field as the provider names it; may be empty
+     * @param errorText the provider's error codes and messages
      */
-    static ErrorClassification of(int status, String field, String words) {
-        String said = words.toLowerCase(Locale.ROOT);
+    static ErrorClassification of(int status, String field, String errorText) {
+        String text = errorText.toLowerCase(Locale.ROOT);
         return switch (status) {
             case 401 -> of(FailureKind.AUTH);
             case 402 -> of(FailureKind.QUOTA);
-            case 403 -> forbidden(said);
-            case 404, 410 -> says(said, NO_ENDPOINT) ? LIMIT : of(FailureKind.NOT_FOUND);
+            case 403 -> classifyForbidden(text);
+            case 404, 410 ->
+                    matches(text, NO_ENDPOINT) ? PROVIDER_LIMITATION : of(FailureKind.NOT_FOUND);
             case 408 -> of(FailureKind.TIMEOUT);
             case 409, 423, 424, 498, 499 -> of(FailureKind.OVERLOAD);
             case 405, 406, 407, 415, 426, 501, 505 -> of(FailureKind.BROKEN);
-            case 413 -> says(said, RATE) ? rate(said) : of(FailureKind.CONTEXT);
-            case 425, 429 -> rate(said);
-            case 451 -> LIMIT;
+            case 413 ->
+                    matches(text, RATE_LIMITED) ? classifyRateLimit(text) : of(FailureKind.CONTEXT);
+            case 425, 429 -> classifyRateLimit(text);
+            case 451 -> PROVIDER_LIMITATION;
             default -> {
                 if (status >= 500) {
-                    yield of(says(said, CONTEXT) ? FailureKind.CONTEXT : FailureKind.OVERLOAD);
+                    yield of(
+                            matches(text, CONTEXT_OVERFLOW)
+                                    ? FailureKind.CONTEXT
+                                    : FailureKind.OVERLOAD);
                 }
-                yield status < 400 ? of(FailureKind.BROKEN) : request(field, said);
+                yield status < 400 ? of(FailureKind.BROKEN) : classifyBadRequest(field, text);
             }
         };
     }
 
-    private static final ErrorClassification LIMIT =
+    private static final ErrorClassification PROVIDER_LIMITATION =
             new ErrorClassification(FailureKind.BAD_REQUEST, false, true);
 
-    private static ErrorClassification forbidden(String said) {
-        if (says(said, SPENT)) {
+    private static ErrorClassification classifyForbidden(String text) {
+        if (matches(text, QUOTA_EXHAUSTED)) {
             return of(FailureKind.QUOTA);
         }
-        if (says(said, RATE)) {
-            return rate(said);
+        if (matches(text, RATE_LIMITED)) {
+            return classifyRateLimit(text);
         }
-        return says(said, CENSORED) ? LIMIT : of(FailureKind.AUTH);
+        return matches(text, MODERATED) ? PROVIDER_LIMITATION : of(FailureKind.AUTH);
     }
 
-    /** Where money is only mentioned, as what would raise the limit, it is a rate. */
-    private static ErrorClassification rate(String said) {
-        if (says(said, SPENT) || says(said, LONG)) {
+    /** A message that mentions payment only as a way to raise the limit is still a rate limit. */
+    private static ErrorClassification classifyRateLimit(String text) {
+        if (matches(text, QUOTA_EXHAUSTED) || matches(text, LONG_TERM_LIMIT)) {
             return of(FailureKind.QUOTA);
         }
-        return new ErrorClassification(FailureKind.RATE, !says(said, NEVER_FITS), false);
+        return new ErrorClassification(FailureKind.RATE, !matches(text, REQUEST_TOO_LARGE), false);
     }
 
-    private static ErrorClassification request(String field, String said) {
-        if (says(said, SPENT)) {
+    private static ErrorClassification classifyBadRequest(String field, String text) {
+        if (matches(text, QUOTA_EXHAUSTED)) {
             return of(FailureKind.QUOTA);
         }
-        if (says(said, KEY)) {
+        if (matches(text, INVALID_KEY)) {
             return of(FailureKind.AUTH);
         }
-        if (says(said, MODEL)) {
+        if (matches(text, UNKNOWN_MODEL)) {
             return of(FailureKind.NOT_FOUND);
         }
-        if (says(said, CONTEXT)) {
+        if (matches(text, CONTEXT_OVERFLOW)) {
             return of(FailureKind.CONTEXT);
         }
-        if (says(said, RATE)) {
-            return rate(said);
+        if (matches(text, RATE_LIMITED)) {
+            return classifyRateLimit(text);
         }
-        if (says(said, GARBLED)) {
+        if (matches(text, INVALID_MODEL_OUTPUT)) {
             return of(FailureKind.BROKEN);
         }
         if (Failure.isOption(field)
-                || says(said, LACKS)
-                || says(said, OPTION)
-                || says(said, CENSORED)) {
-            return LIMIT;
+                || matches(text, UNSUPPORTED)
+                || matches(text, OPTION_NAME)
+                || matches(text, MODERATED)) {
+            return PROVIDER_LIMITATION;
         }
-        if (says(said, BUSY)) {
+        if (matches(text, BUSY)) {
             return of(FailureKind.OVERLOAD);
         }
-        return of(says(said, BILLING) ? FailureKind.QUOTA : FailureKind.BAD_REQUEST);
+        return of(matches(text, BILLING) ? FailureKind.QUOTA : FailureKind.BAD_REQUEST);
     }
 
-    private static boolean says(String said, Pattern any) {
-        return any.matcher(said).find();
+    private static boolean matches(String text, Pattern pattern) {
+        return pattern.matcher(text).find();
     }
 }

@@ -9,19 +9,19 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
 
-/** What a service means by a status and an error body. */
+/** Converts a provider's HTTP status and error body into a {@link Failure}. */
 final class ErrorResponses {
-    private static final List<String> PLACES =
+    private static final List<String> ERROR_FIELDS =
             List.of("message", "code", "type", "status", "details", "detail", "metadata");
 
     private ErrorResponses() {}
 
     /**
-     * A refusal by status.
+     * Converts an HTTP error response.
      *
-     * @param name of the service, for the sentence
-     * @param header its headers by name
-     * @param body as far as it was read; need not be JSON
+     * @param name the provider's name, for the message
+     * @param header looks up a response header by name
+     * @param body the body, possibly truncated; need not be JSON
      */
     static Failure of(
             String name,
@@ -36,27 +36,28 @@ final class ErrorResponses {
             return Failure.of(
                     FailureKind.BROKEN,
                     "%s redirects to %s, which is not followed with a key; set the base URL to where it lives."
-                            .formatted(name, quoted(header.apply("location").orElse("nowhere"))));
+                            .formatted(name, sanitize(header.apply("location").orElse("nowhere"))));
         }
-        String said = said(root, json.isPresent() ? "" : body);
-        ErrorClassification meaning =
-                ErrorClassification.of(status, error.get("param").text(), said);
-        boolean never = header.apply("x-should-retry").filter("false"::equals).isPresent();
-        return failure(meaning, "%s: %s".formatted(name, words(status, root, error)))
+        String text = errorText(root, json.isPresent() ? "" : body);
+        ErrorClassification classification =
+                ErrorClassification.of(status, error.get("param").text(), text);
+        boolean retryForbidden = header.apply("x-should-retry").filter("false"::equals).isPresent();
+        return failure(classification, "%s: %s".formatted(name, describe(status, root, error)))
                 .field(error.get("param").text())
                 .retryAfter(
-                        RetryDelays.ofRefusal(header, root, now)
-                                .filter(rest -> isBelievable(rest, meaning.kind())))
-                .again(meaning.again() && !never);
+                        RetryDelays.fromError(header, root, now)
+                                .filter(retryAfter ->
+                                        isPlausible(retryAfter, classification.kind())))
+                .again(classification.retryable() && !retryForbidden);
     }
 
-    /** Some name seconds beside a limit of the day. */
-    private static boolean isBelievable(Duration rest, FailureKind kind) {
-        return kind != FailureKind.QUOTA || rest.toMinutes() >= 1;
+    /** Some providers suggest a retry within seconds even though a daily quota is exhausted. */
+    private static boolean isPlausible(Duration retryAfter, FailureKind kind) {
+        return kind != FailureKind.QUOTA || retryAfter.toMinutes() >= 1;
     }
 
-    /** A failure told in the middle of a stream, with status 200. */
-    static Failure inStream(String name, Json error) {
+    /** Converts an error that is reported inside a response with status 200. */
+    static Failure ofStreamError(String name, Json error) {
         int status =
                 switch (error.get("type").text()) {
                     case "overloaded_error", "api_error", "server_error" -> 529;
@@ -64,59 +65,69 @@ final class ErrorResponses {
                     case "authentication_error", "permission_error" -> 401;
                     case "not_found_error" -> 404;
                     case "invalid_request_error" -> 400;
-                    default -> status(error.get("code").text());
+                    default -> parseStatus(error.get("code").text());
                 };
         String field = error.get("param").text();
-        ErrorClassification meaning =
-                ErrorClassification.of(status == 0 ? 400 : status, field, said(error, ""));
-        if (status == 0 && meaning.kind() == FailureKind.BAD_REQUEST) {
-            meaning = ErrorClassification.of(529, field, "");
+        ErrorClassification classification =
+                ErrorClassification.of(status == 0 ? 400 : status, field, errorText(error, ""));
+        if (status == 0 && classification.kind() == FailureKind.BAD_REQUEST) {
+            classification = ErrorClassification.of(529, field, "");
         }
         String message = error.get("message").text() + (error.isObject() ? "" : error.text());
         return failure(
-                        meaning,
+                        classification,
                         "%s: %s"
                                 .formatted(
                                         name,
                                         message.isBlank()
                                                 ? "failed without a reason"
-                                                : quoted(message)))
+                                                : sanitize(message)))
                 .field(field);
     }
 
-    private static int status(String code) {
+    private static int parseStatus(String code) {
         return code.matches("[45]\\d\\d") ? Integer.parseInt(code) : 0;
     }
 
-    private static Failure failure(ErrorClassification meaning, String message) {
-        Failure failure = Failure.of(meaning.kind(), message).again(meaning.again());
-        return meaning.elsewhere() ? failure.ownLimit() : failure;
+    private static Failure failure(ErrorClassification classification, String message) {
+        Failure failure =
+                Failure.of(classification.kind(), message).again(classification.retryable());
+        return classification.providerSpecific() ? failure.ownLimit() : failure;
     }
 
-    /** Where services write why. What a model wrote, or the caller, stands in other places. */
-    private static String said(Json root, String plain) {
-        StringBuilder said = new StringBuilder();
-        for (Json place : List.of(root, root.get("error"))) {
-            for (String name : PLACES) {
-                Json text = place.get(name);
-                said.append(text.text().isEmpty() ? Json.write(text) : text.text()).append('\n');
+    /**
+     * Collects the fields that explain an error. Other fields are ignored because they may echo the
+     * prompt or the model's output.
+     */
+    private static String errorText(Json root, String rawBody) {
+        StringBuilder collected = new StringBuilder();
+        for (Json node : List.of(root, root.get("error"))) {
+            for (String name : ERROR_FIELDS) {
+                Json text = node.get(name);
+                collected
+                        .append(text.text().isEmpty() ? Json.write(text) : text.text())
+                        .append('\n');
             }
         }
-        return said.append(root.get("error").text()).append(root.text()).append(plain).toString();
+        return collected
+                .append(root.get("error").text())
+                .append(root.text())
+                .append(rawBody)
+                .toString();
     }
 
-    private static String words(int status, Json root, Json error) {
-        for (Json place :
+    private static String describe(int status, Json root, Json error) {
+        for (Json node :
                 List.of(error.get("message"), error, root.get("message"), root.get("detail"))) {
-            if (!place.text().isBlank()) {
-                return "%s (HTTP %s)".formatted(quoted(place.text()), status);
+            if (!node.text().isBlank()) {
+                return "%s (HTTP %s)".formatted(sanitize(node.text()), status);
             }
         }
         return "HTTP %s without a reason".formatted(status);
     }
 
-    /** A service's own words, on one line and not too many. */
-    static String quoted(String text) {
+    /** Collapses provider text to one line and truncates it. */
+    static String sanitize(String text) {
         String line = text.replaceAll("[\\p{Cntrl}\\s]+", " ").strip();
         return line.length() <= ResponseLimits.MAX_QUOTED_CHARS
                 ? line

@@ -7,13 +7,13 @@ import coop.sahkar.client.provider.FailureKind;
 import java.util.Locale;
 import java.util.Optional;
 
-/** Why an answer ended, in the words of many services. What none of them means is no success. */
+/** Maps the finish reasons of many providers. An unknown reason counts as a failure. */
 final class FinishReasons {
     private FinishReasons() {}
 
-    /** The reason; empty where a service says that it failed, or what nobody knows. */
-    static Optional<FinishReason> reason(String said) {
-        return switch (said.toLowerCase(Locale.ROOT)) {
+    /** Returns the finish reason; empty if the value reports an error or is unknown. */
+    static Optional<FinishReason> parse(String value) {
+        return switch (value.toLowerCase(Locale.ROOT)) {
             case "stop", "end_turn", "stop_sequence", "eos", "eos_token", "complete", "finished" ->
                     Optional.of(FinishReason.STOP);
             case "length",
@@ -37,20 +37,22 @@ final class FinishReasons {
         };
     }
 
-    /** What it is when an answer ends without a reason that is one. */
-    static AnswerEvent.Failed failure(String service, String said) {
-        if (said.isEmpty()) {
+    /**
+     * Returns the failure for a response that ended with a missing or unsuccessful finish reason.
+     */
+    static AnswerEvent.Failed failure(String service, String value) {
+        if (value.isEmpty()) {
             return new AnswerEvent.Failed(
                     Failure.of(
                             FailureKind.NETWORK,
                             "%s hung up before the end of its answer.".formatted(service)));
         }
-        String lower = said.toLowerCase(Locale.ROOT);
-        boolean passes = lower.matches(".*(error|resource|abort|cancel|timeout|overload).*");
+        String lower = value.toLowerCase(Locale.ROOT);
+        boolean isTransient = lower.matches(".*(error|resource|abort|cancel|timeout|overload).*");
         return new AnswerEvent.Failed(
                 Failure.of(
-                        passes ? FailureKind.OVERLOAD : FailureKind.BROKEN,
+                        isTransient ? FailureKind.OVERLOAD : FailureKind.BROKEN,
                         "%s ended its answer with \"%s\", which is no success."
-                                .formatted(service, ErrorResponses.quoted(said))));
+                                .formatted(service, ErrorResponses.sanitize(value))));
     }
 }

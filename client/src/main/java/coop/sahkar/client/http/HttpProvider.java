@@ -28,7 +28,8 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A service over HTTP that speaks one dialect. Redirects are not followed: a key goes nowhere else.
+ * A provider reached over HTTP with one API dialect. Redirects are not followed, so that the API
+ * key is never sent to another host.
  */
 final class HttpProvider implements Provider {
     private static final Duration LIST_TIMEOUT = Duration.ofSeconds(15);
@@ -52,22 +53,22 @@ final class HttpProvider implements Provider {
                         .build();
     }
 
-    /** Checks a base URL and gives it the slash at its end that relative paths need. */
-    static URI base(String url) {
+    /** Validates a base URL and adds the trailing slash that relative paths need. */
+    static URI parseBaseUrl(String url) {
         String trimmed = url.strip().replaceAll("/+$", "");
         try {
             URI uri = URI.create(trimmed + "/");
-            boolean web = "https".equals(uri.getScheme()) || "http".equals(uri.getScheme());
-            if (web && uri.getHost() != null && uri.getQuery() == null) {
+            boolean isHttp = "https".equals(uri.getScheme()) || "http".equals(uri.getScheme());
+            if (isHttp && uri.getHost() != null && uri.getQuery() == null) {
                 return uri;
             }
         } catch (IllegalArgumentException e) {
-            throw new IllegalArgumentException(notAUrl(url), e);
+            throw new IllegalArgumentException(invalidUrlMessage(url), e);
         }
-        throw new IllegalArgumentException(notAUrl(url));
+        throw new IllegalArgumentException(invalidUrlMessage(url));
     }
 
-    private static String notAUrl(String url) {
+    private static String invalidUrlMessage(String url) {
         return "\"%s\" is not a base URL; write, for example, https://api.example.org/v1"
                 .formatted(url);
     }
@@ -80,7 +81,7 @@ final class HttpProvider implements Provider {
     @Override
     public Answer ask(Call call) {
         HttpRequest request =
-                request(dialect.path(call))
+                newRequest(dialect.path(call))
                         .header("content-type", "application/json")
                         .header("accept", "text/event-stream, application/json")
                         .POST(
@@ -88,15 +89,15 @@ final class HttpProvider implements Provider {
                                         dialect.body(call), StandardCharsets.UTF_8))
                         .build();
         String name = profile.name();
-        StreamingExchange answer =
+        StreamingExchange exchange =
                 new StreamingExchange(
-                        client, request, name, dialect.reading(name), time, running::remove);
-        running.add(answer);
-        return answer.start();
+                        client, request, name, dialect.newParser(name), time, running::remove);
+        running.add(exchange);
+        return exchange.start();
     }
 
-    private HttpRequest.Builder request(String path) {
-        // Over plain http the JDK would ask for an upgrade that some servers stumble over.
+    private HttpRequest.Builder newRequest(String path) {
+        // Over plain HTTP the JDK would request an HTTP/2 upgrade, which some servers mishandle.
         HttpClient.Version version =
                 "https".equals(base.getScheme())
                         ? HttpClient.Version.HTTP_2
@@ -108,7 +109,7 @@ final class HttpProvider implements Provider {
 
     @Override
     public List<String> modelNames() {
-        FutureTask<List<String>> listing = new FutureTask<>(this::list);
+        FutureTask<List<String>> listing = new FutureTask<>(this::fetchModelNames);
         long timeoutMillis = time.stretch(LIST_TIMEOUT.toMillis());
         Future<?> timeout =
                 time.timer()
@@ -117,8 +118,8 @@ final class HttpProvider implements Provider {
         try {
             return listing.get();
         } catch (ExecutionException e) {
-            throw e.getCause() instanceof InferenceException known
-                    ? known
+            throw e.getCause() instanceof InferenceException inferenceFailure
+                    ? inferenceFailure
                     : InferenceException.of(
                             Failure.of(
                                     FailureKind.BROKEN, profile.name() + ": " + e.getCause(), e));
@@ -137,16 +138,16 @@ final class HttpProvider implements Provider {
         }
     }
 
-    private List<String> list() throws InterruptedException {
+    private List<String> fetchModelNames() throws InterruptedException {
         String name = profile.name();
         try {
             HttpResponse<InputStream> response =
                     client.send(
-                            request("models").GET().build(),
+                            newRequest("models").GET().build(),
                             HttpResponse.BodyHandlers.ofInputStream());
             try (InputStream body = response.body()) {
                 if (response.statusCode() != 200) {
-                    String said =
+                    String errorBody =
                             new String(
                                     body.readNBytes(ResponseLimits.MAX_ERROR_BYTES),
                                     StandardCharsets.UTF_8);
@@ -155,10 +156,10 @@ final class HttpProvider implements Provider {
                                     name,
                                     response.statusCode(),
                                     response.headers()::firstValue,
-                                    said,
+                                    errorBody,
                                     time.now()));
                 }
-                return names(StreamingExchange.whole(body));
+                return parseModelNames(StreamingExchange.readJson(body));
             }
         } catch (MalformedResponseException e) {
             throw InferenceException.of(
@@ -173,8 +174,8 @@ final class HttpProvider implements Provider {
         }
     }
 
-    private static List<String> names(Json body) throws MalformedResponseException {
-        // Most wrap the list in an object; Together sends it bare.
+    private static List<String> parseModelNames(Json body) throws MalformedResponseException {
+        // Most providers wrap the list in an object; Together sends a bare array.
         Json list = body.get("data").isPresent() ? body.get("data") : body;
         List<String> names =
                 list.elements().stream()
@@ -192,8 +193,8 @@ final class HttpProvider implements Provider {
         running.forEach(StreamingExchange::cancel);
         try {
             HttpClient.class.getMethod("shutdownNow").invoke(client);
-        } catch (ReflectiveOperationException olderJava) {
-            // Before Java 21 idle connections end by themselves once nobody holds the client.
+        } catch (ReflectiveOperationException beforeJava21) {
+            // Before Java 21, idle connections close once the client is garbage collected.
         }
     }
 }

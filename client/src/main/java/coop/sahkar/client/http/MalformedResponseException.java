@@ -1,10 +1,13 @@
 package coop.sahkar.client.http;
 
-/** What came from a service is no answer; the message continues a sentence about the service. */
+/**
+ * Thrown when a provider's response is malformed. The message is a predicate to follow the
+ * provider's name, such as "sent invalid JSON".
+ */
 final class MalformedResponseException extends Exception {
     private static final long serialVersionUID = 1;
 
-    MalformedResponseException(String what) {
-        super(what);
+    MalformedResponseException(String message) {
+        super(message);
     }
 }

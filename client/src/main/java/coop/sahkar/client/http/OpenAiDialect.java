@@ -17,25 +17,25 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * OpenAI's chat completions and completions, as many services speak them.
+ * Encodes requests for OpenAI-compatible chat completions and completions APIs.
  *
- * @param service its name in the client
- * @param key empty: none is sent
- * @param lengthName {@code max_tokens}, or what a service calls it instead
- * @param streamUsage whether the service is asked to count at the end of a stream
- * @param continuation how it goes on with a begun answer
- * @param parameters options it takes beyond the common ones
+ * @param service the provider's name in the client
+ * @param key the API key; empty to send none
+ * @param maxTokensField {@code max_tokens}, or the provider's name for that field
+ * @param streamUsage whether to request token usage at the end of a stream
+ * @param continuation how the provider continues a partial assistant message
+ * @param parameters the options that it supports beyond the common ones
  */
 record OpenAiDialect(
         String service,
         String key,
         SortedMap<String, String> extraHeaders,
-        String lengthName,
+        String maxTokensField,
         boolean streamUsage,
         Continuation continuation,
         java.util.Set<String> parameters)
         implements Dialect {
-    private static final Object UNSIGNED =
+    private static final Object SKIP_THOUGHT_SIGNATURE =
             Map.of("google", Map.of("thought_signature", "skip_thought_signature_validator"));
 
     @Override
@@ -53,7 +53,7 @@ record OpenAiDialect(
     }
 
     @Override
-    public ResponseParser reading(String service) {
+    public ResponseParser newParser(String service) {
         return new OpenAiResponseParser(service);
     }
 
@@ -61,8 +61,8 @@ record OpenAiDialect(
     public String body(Call call) {
         Map<String, @Nullable Object> body = new LinkedHashMap<>();
         body.put("model", call.model());
-        if (call.request().input() instanceof Input.Conversation said) {
-            body.put("messages", messages(said.messages(), call.delivered(), body));
+        if (call.request().input() instanceof Input.Conversation conversation) {
+            body.put("messages", messages(conversation.messages(), call.delivered(), body));
         } else {
             body.put("prompt", ((Input.Prompt) call.request().input()).text() + call.delivered());
         }
@@ -71,19 +71,19 @@ record OpenAiDialect(
             body.put("stream_options", Map.of("include_usage", true));
         }
         if (call.maxTokens() > 0) {
-            body.put(lengthName, call.maxTokens());
+            body.put(maxTokensField, call.maxTokens());
         }
-        options(body, call);
+        putOptions(body, call);
         if (!call.request().tools().isEmpty()) {
             body.put("tools", call.request().tools().stream().map(OpenAiDialect::tool).toList());
         }
-        format(body, call.request());
+        putResponseFormat(body, call.request());
         return Json.write(body);
     }
 
-    private void options(Map<String, @Nullable Object> body, Call call) {
+    private void putOptions(Map<String, @Nullable Object> body, Call call) {
         GenerationOptions options = call.request().options();
-        // Some models take no other value than the default, and not even that.
+        // Omit defaults: some models reject these fields even with the default value.
         if (options.temperature() != 1) {
             body.put("temperature", options.temperature());
         }
@@ -93,40 +93,40 @@ record OpenAiDialect(
         if (!options.stop().isEmpty()) {
             body.put("stop", options.stop());
         }
-        Map<String, Object> special = new LinkedHashMap<>();
-        special.put("seed", call.seed());
-        special.put("top_k", options.topK());
-        special.put("min_p", options.minP());
-        special.put("typical_p", options.typicalP());
-        special.put("repetition_penalty", options.repetitionPenalty());
-        special.put("frequency_penalty", options.frequencyPenalty());
-        special.put("presence_penalty", options.presencePenalty());
-        special.put("penalty_window", options.penaltyWindow());
-        special.put("logit_bias", options.logitBias());
+        Map<String, Object> optional = new LinkedHashMap<>();
+        optional.put("seed", call.seed());
+        optional.put("top_k", options.topK());
+        optional.put("min_p", options.minP());
+        optional.put("typical_p", options.typicalP());
+        optional.put("repetition_penalty", options.repetitionPenalty());
+        optional.put("frequency_penalty", options.frequencyPenalty());
+        optional.put("presence_penalty", options.presencePenalty());
+        optional.put("penalty_window", options.penaltyWindow());
+        optional.put("logit_bias", options.logitBias());
         options.parameters().stream()
                 .filter(parameters::contains)
-                .forEach(name -> body.put(name, special.get(name)));
+                .forEach(name -> body.put(name, optional.get(name)));
     }
 
     private List<Object> messages(
             List<ChatMessage> messages, String delivered, Map<String, @Nullable Object> body) {
-        List<Object> all = new ArrayList<>();
+        List<Object> encoded = new ArrayList<>();
         String model = String.valueOf(body.get("model"));
-        messages.forEach(message -> all.add(message(message, model)));
+        messages.forEach(message -> encoded.add(message(message, model)));
         if (!delivered.isEmpty()) {
-            Map<String, Object> begun = new LinkedHashMap<>();
-            begun.put("role", "assistant");
-            begun.put("content", delivered);
+            Map<String, Object> prefill = new LinkedHashMap<>();
+            prefill.put("role", "assistant");
+            prefill.put("content", delivered);
             if (continuation == Continuation.PREFIX_FLAG) {
-                begun.put("prefix", true);
+                prefill.put("prefix", true);
             }
             if (continuation == Continuation.CONTINUE_FLAG) {
                 body.put("continue_final_message", true);
                 body.put("add_generation_prompt", false);
             }
-            all.add(begun);
+            encoded.add(prefill);
         }
-        return all;
+        return encoded;
     }
 
     private Map<String, @Nullable Object> message(ChatMessage message, String model) {
@@ -137,41 +137,45 @@ record OpenAiDialect(
             json.put("tool_call_id", message.toolCallId());
         }
         if (!message.toolCalls().isEmpty()) {
-            calls(json, message.toolCalls(), model);
+            putToolCalls(json, message.toolCalls(), model);
         }
         return json;
     }
 
-    private void calls(Map<String, @Nullable Object> json, List<ToolCall> calls, String model) {
-        List<Object> all = new ArrayList<>();
+    private void putToolCalls(
+            Map<String, @Nullable Object> json, List<ToolCall> calls, String model) {
+        List<Object> encoded = new ArrayList<>();
         for (ToolCall call : calls) {
-            ToolCallSignature own = ToolCallSignature.read(call.signature(), service);
-            Map<String, @Nullable Object> wanted = new LinkedHashMap<>();
-            wanted.put("id", call.id());
-            wanted.put("type", "function");
+            ToolCallSignature signature = ToolCallSignature.decode(call.signature(), service);
+            Map<String, @Nullable Object> callJson = new LinkedHashMap<>();
+            callJson.put("id", call.id());
+            callJson.put("type", "function");
             String arguments = call.arguments().isBlank() ? "{}" : call.arguments();
-            wanted.put("function", Map.of("name", call.name(), "arguments", arguments));
-            wanted.putAll(own.call());
-            // Gemini wants a signature with the first call, and takes this for one of another's.
-            if (all.isEmpty() && own.call().isEmpty() && model.matches("(models/)?gemini-.*")) {
-                wanted.put("extra_content", UNSIGNED);
+            callJson.put("function", Map.of("name", call.name(), "arguments", arguments));
+            callJson.putAll(signature.extraFields());
+            // Gemini requires a thought signature on the first call, and accepts this placeholder
+            // for calls from other providers.
+            if (encoded.isEmpty()
+                    && signature.extraFields().isEmpty()
+                    && model.matches("(models/)?gemini-.*")) {
+                callJson.put("extra_content", SKIP_THOUGHT_SIGNATURE);
             }
-            all.add(wanted);
-            if (own.thoughts() != null) {
-                json.put("reasoning_content", own.thoughts());
+            encoded.add(callJson);
+            if (signature.reasoning() != null) {
+                json.put("reasoning_content", signature.reasoning());
             }
         }
-        // DeepSeek wants thoughts with every call, if only none.
+        // DeepSeek requires reasoning_content with every tool call, even if it is empty.
         if (model.matches("deepseek-[^/]*")) {
             json.putIfAbsent("reasoning_content", "");
         }
-        json.put("tool_calls", all);
+        json.put("tool_calls", encoded);
     }
 
     private static @Nullable Object content(ChatMessage message) {
         if (message.images().isEmpty()) {
-            boolean onlyCalls = message.content().isEmpty() && !message.toolCalls().isEmpty();
-            return onlyCalls ? null : message.content();
+            boolean onlyToolCalls = message.content().isEmpty() && !message.toolCalls().isEmpty();
+            return onlyToolCalls ? null : message.content();
         }
         List<Object> parts = new ArrayList<>();
         parts.add(Map.of("type", "text", "text", message.content()));
@@ -185,28 +189,30 @@ record OpenAiDialect(
         Map<String, Object> function = new LinkedHashMap<>();
         function.put("name", tool.name());
         function.put("description", tool.description());
-        function.put("parameters", schema(tool.parameters(), "parameters of " + tool.name()));
+        function.put("parameters", parseSchema(tool.parameters(), "parameters of " + tool.name()));
         return Map.of("type", "function", "function", function);
     }
 
-    private static void format(Map<String, @Nullable Object> body, InferenceRequest request) {
+    private static void putResponseFormat(
+            Map<String, @Nullable Object> body, InferenceRequest request) {
         if (request.format() instanceof AnswerFormat.JsonObject) {
             body.put("response_format", Map.of("type", "json_object"));
-        } else if (request.format() instanceof AnswerFormat.JsonSchema asked) {
-            Map<String, Object> wanted = new LinkedHashMap<>();
-            wanted.put("name", asked.name());
-            wanted.put("schema", schema(asked.schema(), "schema " + asked.name()));
-            wanted.put("strict", true);
-            body.put("response_format", Map.of("type", "json_schema", "json_schema", wanted));
+        } else if (request.format() instanceof AnswerFormat.JsonSchema jsonSchema) {
+            Map<String, Object> schemaJson = new LinkedHashMap<>();
+            schemaJson.put("name", jsonSchema.name());
+            schemaJson.put(
+                    "schema", parseSchema(jsonSchema.schema(), "schema " + jsonSchema.name()));
+            schemaJson.put("strict", true);
+            body.put("response_format", Map.of("type", "json_schema", "json_schema", schemaJson));
         }
     }
 
-    /** A schema the caller wrote as text. */
-    static Json schema(String text, String what) {
+    /** Parses a JSON schema that the caller supplied as text. */
+    static Json parseSchema(String text, String description) {
         return Json.parse(text)
                 .filter(Json::isObject)
                 .orElseThrow(() ->
                         new IllegalArgumentException(
-                                "the %s must be a JSON object".formatted(what)));
+                                "the %s must be a JSON object".formatted(description)));
     }
 }

@@ -7,8 +7,9 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Any service that speaks OpenAI's API, by its base URL: OpenAI, Gemini, DeepSeek, Together,
- * Cohere, Perplexity, Hugging Face, Groq, vLLM, TGI, llama-server, Ollama, another Sahkar gateway.
+ * Builds a provider for any OpenAI-compatible service, given its base URL: OpenAI, Gemini,
+ * DeepSeek, Together, Cohere, Perplexity, Hugging Face, Groq, vLLM, TGI, llama-server, Ollama or
+ * another Sahkar gateway.
  *
  * {@snippet file="coop/sahkar/client/ExampleTest.java" region="openai"}
  */
@@ -26,40 +27,43 @@ public final class OpenAiProvider extends ServiceBuilder<OpenAiProvider> {
     }
 
     /**
-     * A service.
+     * Returns a builder for a service.
      *
-     * @param baseUrl what comes before {@code /chat/completions}
-     * @throws IllegalArgumentException in a sentence, if it is no URL
+     * @param baseUrl the URL up to {@code /chat/completions}
+     * @throws IllegalArgumentException if the URL is invalid
      */
     public static OpenAiProvider at(String baseUrl) {
         return new OpenAiProvider(baseUrl);
     }
 
-    /** A header that every request carries. */
+    /** Adds a header to every request. */
     public OpenAiProvider header(String header, String value) {
         headers.put(header, value);
         return this;
     }
 
-    /** What it calls the answer's length; OpenAI's newer models say max_completion_tokens. */
+    /**
+     * Sets the name of the {@code max_tokens} field; OpenAI's newer models use {@code
+     * max_completion_tokens}.
+     */
     public OpenAiProvider lengthName(String value) {
         lengthName = value;
         return this;
     }
 
-    /** For services that stumble over {@code stream_options}; tokens are estimated then. */
+    /** Omits {@code stream_options}, for services that reject it; token usage is then estimated. */
     public OpenAiProvider withoutStreamUsage() {
         streamUsage = false;
         return this;
     }
 
-    /** How it goes on with a begun answer. Default: it cannot. */
+    /** Sets how the service continues a partial assistant message. Default: not supported. */
     public OpenAiProvider continuation(Continuation value) {
         continuation = value;
         return this;
     }
 
-    /** The provider. */
+    /** Builds the provider. */
     public Provider build() {
         OpenAiDialect dialect =
                 new OpenAiDialect(
@@ -70,7 +74,7 @@ public final class OpenAiProvider extends ServiceBuilder<OpenAiProvider> {
                         streamUsage,
                         continuation,
                         parameters());
-        return service(dialect, continuation != Continuation.NONE);
+        return buildProvider(dialect, continuation != Continuation.NONE);
     }
 
     @Override

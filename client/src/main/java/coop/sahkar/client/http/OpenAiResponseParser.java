@@ -11,15 +11,15 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
-/** Reads one answer in OpenAI's form, streamed or in one piece, of a chat or of a prompt. */
+/** Parses one OpenAI-format response: chat or raw completion, streamed or not. */
 final class OpenAiResponseParser implements Dialect.ResponseParser {
     private final String service;
     private final ToolCallAccumulator calls = new ToolCallAccumulator();
     private boolean started;
-    private final StringBuilder thoughts = new StringBuilder();
-    private boolean thinks;
-    private boolean refuses;
-    private String ending = "";
+    private final StringBuilder reasoning = new StringBuilder();
+    private boolean hasReasoning;
+    private boolean refused;
+    private String finishReason = "";
     private Optional<Completion.Usage> usage = Optional.empty();
 
     OpenAiResponseParser(String service) {
@@ -27,9 +27,10 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
     }
 
     @Override
-    public List<AnswerEvent> event(String name, String data) throws MalformedResponseException {
+    public List<AnswerEvent> parseEvent(String name, String data)
+            throws MalformedResponseException {
         if (data.strip().equals("[DONE]")) {
-            return end();
+            return onEndOfStream();
         }
         Json chunk =
                 Json.parse(data)
@@ -39,52 +40,55 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
                                         "sent an event that is no JSON object"));
         Json error = chunk.get("error");
         if (error.isPresent() || name.equals("error")) {
-            Json said = error.isPresent() ? error : chunk;
-            return List.of(new AnswerEvent.Failed(ErrorResponses.inStream(service, said)));
+            Json errorJson = error.isPresent() ? error : chunk;
+            return List.of(
+                    new AnswerEvent.Failed(ErrorResponses.ofStreamError(service, errorJson)));
         }
         List<AnswerEvent> events = new ArrayList<>();
-        start(chunk, events);
-        count(chunk);
+        emitStarted(chunk, events);
+        readUsage(chunk);
         Json choice = chunk.get("choices").get(0);
         if (choice.get("error").isPresent()) {
             return List.of(
-                    new AnswerEvent.Failed(ErrorResponses.inStream(service, choice.get("error"))));
+                    new AnswerEvent.Failed(
+                            ErrorResponses.ofStreamError(service, choice.get("error"))));
         }
-        read(choice, choice.get("delta"), events);
+        readChoice(choice, choice.get("delta"), events);
         return events;
     }
 
     @Override
-    public List<AnswerEvent> whole(Json body) throws MalformedResponseException {
+    public List<AnswerEvent> parseBody(Json body) throws MalformedResponseException {
         if (body.get("error").isPresent()) {
             return List.of(
-                    new AnswerEvent.Failed(ErrorResponses.inStream(service, body.get("error"))));
+                    new AnswerEvent.Failed(
+                            ErrorResponses.ofStreamError(service, body.get("error"))));
         }
         Json choice = body.get("choices").get(0);
         if (!choice.isObject()) {
             throw new MalformedResponseException("sent JSON without an answer in it");
         }
         List<AnswerEvent> events = new ArrayList<>();
-        start(body, events);
-        count(body);
-        read(choice, choice.get("message"), events);
-        return wholeOr(events, end());
+        emitStarted(body, events);
+        readUsage(body);
+        readChoice(choice, choice.get("message"), events);
+        return eventsOrFailure(events, onEndOfStream());
     }
 
-    private void read(Json choice, Json message, List<AnswerEvent> events)
+    private void readChoice(Json choice, Json message, List<AnswerEvent> events)
             throws MalformedResponseException {
         calls.add(message.get("tool_calls"));
-        think(message);
+        readReasoning(message);
         String refusal = message.get("refusal").text();
-        refuses |= !refusal.isEmpty();
-        text(
+        refused |= !refusal.isEmpty();
+        emitText(
                 (message.isPresent() ? content(message.get("content")) : choice.get("text").text())
                         + refusal,
                 events);
-        finish(choice);
+        readFinishReason(choice);
     }
 
-    /** Text, or parts of which some are text and others thoughts. */
+    /** Extracts the text; content is a string or an array of text and reasoning parts. */
     private static String content(Json content) {
         StringBuilder text = new StringBuilder(content.text());
         content.elements().forEach(part -> text.append(part.get("text").text()));
@@ -92,22 +96,23 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
     }
 
     @Override
-    public List<AnswerEvent> end() {
-        Optional<FinishReason> reason = FinishReasons.reason(ending);
+    public List<AnswerEvent> onEndOfStream() {
+        Optional<FinishReason> reason = FinishReasons.parse(finishReason);
         if (reason.isEmpty()) {
-            return List.of(FinishReasons.failure(service, ending));
+            return List.of(FinishReasons.failure(service, finishReason));
         }
-        List<ToolCall> wanted = calls.complete(service, thinks ? thoughts.toString() : null);
-        FinishReason why = reason.get();
-        if (refuses) {
-            why = FinishReason.FILTERED;
-        } else if (why == FinishReason.STOP && !wanted.isEmpty()) {
-            why = FinishReason.TOOL_CALLS;
+        List<ToolCall> toolCalls = calls.build(service, hasReasoning ? reasoning.toString() : null);
+        FinishReason effectiveReason = reason.get();
+        if (refused) {
+            effectiveReason = FinishReason.FILTERED;
+        } else if (effectiveReason == FinishReason.STOP && !toolCalls.isEmpty()) {
+            effectiveReason = FinishReason.TOOL_CALLS;
         }
-        return List.of(new AnswerEvent.Finished(why, usage, Optional.empty(), wanted));
+        return List.of(
+                new AnswerEvent.Finished(effectiveReason, usage, Optional.empty(), toolCalls));
     }
 
-    private void start(Json chunk, List<AnswerEvent> events) {
+    private void emitStarted(Json chunk, List<AnswerEvent> events) {
         if (!started) {
             started = true;
             events.add(
@@ -120,43 +125,44 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
         }
     }
 
-    private void count(Json chunk) {
-        Json counted = chunk.get("usage");
-        if (counted.isObject()) {
+    private void readUsage(Json chunk) {
+        Json usageJson = chunk.get("usage");
+        if (usageJson.isObject()) {
             usage =
                     Optional.of(
                             new Completion.Usage(
-                                    counted.get("prompt_tokens").integer(),
-                                    counted.get("completion_tokens").integer(),
-                                    counted.get("prompt_tokens_details")
+                                    usageJson.get("prompt_tokens").integer(),
+                                    usageJson.get("completion_tokens").integer(),
+                                    usageJson
+                                            .get("prompt_tokens_details")
                                             .get("cached_tokens")
                                             .integer(),
                                     false));
         }
     }
 
-    private static void text(String text, List<AnswerEvent> events) {
+    private static void emitText(String text, List<AnswerEvent> events) {
         events.add(
                 text.isEmpty()
                         ? new AnswerEvent.Alive()
                         : new AnswerEvent.Piece(new TextPiece(text, -1, 0)));
     }
 
-    /** DeepSeek wants its thoughts back with the results of tools, also when it had none. */
-    private void think(Json message) {
-        Json more = message.get("reasoning_content");
-        if (more.isPresent()
-                && thoughts.length() + more.text().length() <= ResponseLimits.MAX_EVENT_CHARS) {
-            thinks = true;
-            thoughts.append(more.text());
+    /** DeepSeek needs its reasoning sent back with tool results, even if it was empty. */
+    private void readReasoning(Json message) {
+        Json delta = message.get("reasoning_content");
+        if (delta.isPresent()
+                && reasoning.length() + delta.text().length() <= ResponseLimits.MAX_EVENT_CHARS) {
+            hasReasoning = true;
+            reasoning.append(delta.text());
         }
     }
 
-    private void finish(Json choice) {
-        String said = choice.get("finish_reason").text();
-        // Some say "null" for null.
-        if (!said.isEmpty() && !said.equals("null")) {
-            ending = said;
+    private void readFinishReason(Json choice) {
+        String value = choice.get("finish_reason").text();
+        // Some providers send the string "null" instead of null.
+        if (!value.isEmpty() && !value.equals("null")) {
+            finishReason = value;
         }
     }
 }

@@ -1,29 +1,29 @@
 package coop.sahkar.client.http;
 
-/** Every bound on what is read from a service. */
+/** Size limits for everything that is read from an HTTP provider. */
 final class ResponseLimits {
-    /** Bytes of one line of a stream. */
+    /** Maximum size of one line of a stream. */
     static final int MAX_LINE_BYTES = 1 << 20;
 
-    /** Characters of one event of a stream, over several lines. */
+    /** Maximum size of one server-sent event, which may span several lines. */
     static final int MAX_EVENT_CHARS = 1 << 20;
 
-    /** Bytes of a whole stream. */
+    /** Maximum size of a whole stream. */
     static final long MAX_STREAM_BYTES = 256L << 20;
 
-    /** Bytes of an answer that comes in one piece, or of a list of models. */
+    /** Maximum size of a non-streamed response or a model list. */
     static final int MAX_BODY_BYTES = 16 << 20;
 
-    /** Bytes of an error that are read. */
+    /** An error body is read only up to this size. */
     static final int MAX_ERROR_BYTES = 64 << 10;
 
-    /** Characters of a service's own words that go into a failure's message. */
+    /** Maximum length of provider text quoted in a failure message. */
     static final int MAX_QUOTED_CHARS = 300;
 
-    /** Events that wait for a reader who has not asked for them yet. */
-    static final int MAX_WAITING_EVENTS = 64;
+    /** Maximum number of events buffered for the consumer. */
+    static final int MAX_QUEUED_EVENTS = 64;
 
-    /** Tools one answer may want called. */
+    /** Maximum number of tool calls in one response. */
     static final int MAX_TOOL_CALLS = 128;
 
     private ResponseLimits() {}

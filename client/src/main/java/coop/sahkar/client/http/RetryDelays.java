@@ -13,81 +13,93 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * How long a service wants to be left alone, from the headers and bodies it says so in. Times in
- * the past are no rest; numbers that cannot be read say nothing.
+ * Parses retry delays from {@code Retry-After} and rate limit headers and from error bodies. Times
+ * in the past and malformed numbers are ignored.
  */
 final class RetryDelays {
-    private static final Pattern PART = Pattern.compile("(\\d+(?:\\.\\d+)?)(ms|h|m|s)");
-    private static final Pattern ALL_PARTS = Pattern.compile("(?:\\d+(?:\\.\\d+)?(?:ms|h|m|s))+");
-    private static final Pattern AGAIN_IN =
+    private static final Pattern DURATION_PART = Pattern.compile("(\\d+(?:\\.\\d+)?)(ms|h|m|s)");
+    private static final Pattern DURATION = Pattern.compile("(?:\\d+(?:\\.\\d+)?(?:ms|h|m|s))+");
+    private static final Pattern TRY_AGAIN_IN =
             Pattern.compile(
                     "(?:try again|retry) in ((?:\\d{1,9}(?:\\.\\d{1,9})?(?:ms|h|m|s)){1,4})\\b");
     private static final Pattern NUMBER = Pattern.compile("\\d{1,15}(?:\\.\\d{1,9})?");
-    private static final List<String> METERS = List.of("requests", "tokens");
+    private static final List<String> LIMIT_TYPES = List.of("requests", "tokens");
 
-    /** A number of seconds above this is a time, one above the next a time in milliseconds. */
-    private static final double FIRST_EPOCH_SECOND = 1e9;
+    /**
+     * Numbers from here on are Unix timestamps in seconds; from the next constant on, in
+     * milliseconds.
+     */
+    private static final double MIN_EPOCH_SECONDS = 1e9;
 
-    private static final double FIRST_EPOCH_MILLI = 1e12;
+    private static final double MIN_EPOCH_MILLIS = 1e12;
 
     private RetryDelays() {}
 
-    /** What a refusal says: the most specific header goes first. */
-    static Optional<Duration> ofRefusal(
+    /** Returns the retry delay of an error response, preferring the most specific header. */
+    static Optional<Duration> fromError(
             Function<String, Optional<String>> header, Json body, Instant now) {
         return header.apply("retry-after-ms")
-                .flatMap(RetryDelays::millis)
-                .or(() -> header.apply("retry-after").flatMap(text -> retryAfter(text, now)))
-                .or(() -> used(header, now))
-                .or(() -> header.apply("x-ratelimit-reset").flatMap(text -> moment(text, now)))
+                .flatMap(RetryDelays::parseMillis)
+                .or(() -> header.apply("retry-after").flatMap(text -> parseRetryAfter(text, now)))
+                .or(() -> untilLimitReset(header, now))
+                .or(() -> header.apply("x-ratelimit-reset").flatMap(text -> parseReset(text, now)))
                 .or(() -> retryDelay(body))
-                .or(() -> inWords(body.get("error").get("message").text()))
-                .filter(rest -> rest.toNanos() > 0);
+                .or(() -> fromMessage(body.get("error").get("message").text()))
+                .filter(delay -> delay.toNanos() > 0);
     }
 
-    /** When a meter of which nothing remains is full again; also told beside good answers. */
-    static Optional<Duration> used(Function<String, Optional<String>> header, Instant now) {
+    /**
+     * Returns the time until all exhausted rate limits reset. Successful responses carry these
+     * headers too.
+     */
+    static Optional<Duration> untilLimitReset(
+            Function<String, Optional<String>> header, Instant now) {
         Optional<Duration> longest = Optional.empty();
-        for (String meter : METERS) {
-            for (String[] names : names(meter)) {
-                boolean nothing = header.apply(names[0]).filter("0"::equals).isPresent();
-                Optional<Duration> rest =
-                        nothing
-                                ? header.apply(names[1]).flatMap(text -> moment(text, now))
+        for (String limitType : LIMIT_TYPES) {
+            for (String[] names : headerNames(limitType)) {
+                boolean exhausted = header.apply(names[0]).filter("0"::equals).isPresent();
+                Optional<Duration> delay =
+                        exhausted
+                                ? header.apply(names[1]).flatMap(text -> parseReset(text, now))
                                 : Optional.empty();
-                if (rest.isPresent()
-                        && longest.filter(l -> l.compareTo(rest.get()) >= 0).isEmpty()) {
-                    longest = rest;
+                if (delay.isPresent()
+                        && longest.filter(l -> l.compareTo(delay.get()) >= 0).isEmpty()) {
+                    longest = delay;
                 }
             }
         }
-        return longest.filter(rest -> rest.toNanos() > 0);
+        return longest.filter(delay -> delay.toNanos() > 0);
     }
 
-    private static List<String[]> names(String meter) {
+    private static List<String[]> headerNames(String limitType) {
         return List.of(
-                new String[] {"x-ratelimit-remaining-" + meter, "x-ratelimit-reset-" + meter},
                 new String[] {
-                    "anthropic-ratelimit-" + meter + "-remaining",
-                    "anthropic-ratelimit-" + meter + "-reset"
+                    "x-ratelimit-remaining-" + limitType, "x-ratelimit-reset-" + limitType
+                },
+                new String[] {
+                    "anthropic-ratelimit-" + limitType + "-remaining",
+                    "anthropic-ratelimit-" + limitType + "-reset"
                 });
     }
 
-    /** {@code 6m0s}, {@code 120ms}, {@code 2.5}; an epoch in s or ms; an RFC 3339 time. */
-    static Optional<Duration> moment(String text, Instant now) {
+    /**
+     * Parses a duration ({@code 6m0s}, {@code 120ms}, {@code 2.5}), a Unix timestamp in s or ms, or
+     * an RFC 3339 time.
+     */
+    static Optional<Duration> parseReset(String text, Instant now) {
         String trimmed = text.strip();
         if (NUMBER.matcher(trimmed).matches()) {
             double number = Double.parseDouble(trimmed);
-            if (number >= FIRST_EPOCH_MILLI) {
+            if (number >= MIN_EPOCH_MILLIS) {
                 return Optional.of(Duration.between(now, Instant.ofEpochMilli((long) number)));
             }
             return Optional.of(
-                    number >= FIRST_EPOCH_SECOND
+                    number >= MIN_EPOCH_SECONDS
                             ? Duration.between(now, Instant.ofEpochSecond((long) number))
                             : seconds(number));
         }
-        if (trimmed.length() <= 40 && ALL_PARTS.matcher(trimmed).matches()) {
-            return Optional.of(sum(PART.matcher(trimmed)));
+        if (trimmed.length() <= 40 && DURATION.matcher(trimmed).matches()) {
+            return Optional.of(sumParts(DURATION_PART.matcher(trimmed)));
         }
         try {
             return Optional.of(Duration.between(now, Instant.parse(trimmed)));
@@ -96,7 +108,7 @@ final class RetryDelays {
         }
     }
 
-    private static Duration sum(Matcher part) {
+    private static Duration sumParts(Matcher part) {
         double seconds = 0;
         while (part.find()) {
             double number = Double.parseDouble(part.group(1));
@@ -111,13 +123,13 @@ final class RetryDelays {
         return seconds(seconds);
     }
 
-    private static Optional<Duration> millis(String text) {
+    private static Optional<Duration> parseMillis(String text) {
         return NUMBER.matcher(text.strip()).matches()
                 ? Optional.of(seconds(Double.parseDouble(text.strip()) / 1000))
                 : Optional.empty();
     }
 
-    private static Optional<Duration> retryAfter(String text, Instant now) {
+    private static Optional<Duration> parseRetryAfter(String text, Instant now) {
         if (NUMBER.matcher(text.strip()).matches()) {
             return Optional.of(seconds(Double.parseDouble(text.strip())));
         }
@@ -131,18 +143,20 @@ final class RetryDelays {
         }
     }
 
-    /** Google's {@code RetryInfo} among the details of an error. */
+    /** Reads Google's {@code RetryInfo} from the error details. */
     private static Optional<Duration> retryDelay(Json body) {
         return body.get("error").get("details").elements().stream()
                 .map(detail -> detail.get("retryDelay").text())
-                .filter(text -> text.length() <= 40 && ALL_PARTS.matcher(text).matches())
-                .map(text -> sum(PART.matcher(text)))
+                .filter(text -> text.length() <= 40 && DURATION.matcher(text).matches())
+                .map(text -> sumParts(DURATION_PART.matcher(text)))
                 .findFirst();
     }
 
-    private static Optional<Duration> inWords(String message) {
-        Matcher again = AGAIN_IN.matcher(message);
-        return again.find() ? Optional.of(sum(PART.matcher(again.group(1)))) : Optional.empty();
+    private static Optional<Duration> fromMessage(String message) {
+        Matcher matcher = TRY_AGAIN_IN.matcher(message);
+        return matcher.find()
+                ? Optional.of(sumParts(DURATION_PART.matcher(matcher.group(1))))
+                : Optional.empty();
     }
 
     private static Duration seconds(double seconds) {

@@ -15,7 +15,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 
-/** What all services over HTTP are told about. */
+/** Builder settings common to all HTTP providers. */
 abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
         permits OpenAiProvider, AnthropicProvider {
     private final URI base;
@@ -30,66 +30,69 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
     private Time time = Time.system();
 
     ServiceBuilder(String baseUrl, Set<Feature> features, Set<String> parameters) {
-        this.base = HttpProvider.base(baseUrl);
+        this.base = HttpProvider.parseBaseUrl(baseUrl);
         this.name = base.getHost();
         this.features = EnumSet.copyOf(features);
         this.parameters = new TreeSet<>(parameters);
-        this.dataUse = isThisMachine(base.getHost()) ? DataUse.NO_TRAINING : DataUse.UNKNOWN;
+        this.dataUse = isLoopback(base.getHost()) ? DataUse.NO_TRAINING : DataUse.UNKNOWN;
     }
 
-    private static boolean isThisMachine(String host) {
+    private static boolean isLoopback(String host) {
         return host.equals("localhost") || host.startsWith("127.") || host.equals("[::1]");
     }
 
     abstract B self();
 
-    /** What results and sentences call it. Default: the host's name. */
+    /** Sets the provider's name in results and error messages. Default: the host name. */
     public B name(String value) {
         name = value;
         return self();
     }
 
-    /** The key it asks for. Default: none is sent. */
+    /** Sets the API key. Default: none is sent. */
     public B key(String value) {
         key = value;
         return self();
     }
 
-    /** Its models, the usual one first. Default: any name a request says is passed on. */
+    /**
+     * Adds the provider's models, the default one first. Default: any requested model name is
+     * passed through.
+     */
     public B offers(Offer... values) {
         offers.addAll(Arrays.asList(values));
         return self();
     }
 
-    /** What models can do that were not named by {@code offers}. */
+    /** Sets the features of models that are not listed with {@code offers}. */
     public B features(Feature... values) {
         features.clear();
         features.addAll(Arrays.asList(values));
         return self();
     }
 
-    /** Options it takes beyond the common ones, by name, for example {@code top_k}. */
+    /** Declares supported options beyond the common ones, for example {@code top_k}. */
     public B takes(String... names) {
         parameters.addAll(Arrays.asList(names));
         return self();
     }
 
     /**
-     * Whether it trains on what it is sent. Default: not known, which counts as yes, except on this
-     * machine.
+     * Sets whether the provider trains on request data. Default: unknown, which counts as training,
+     * except on localhost.
      */
     public B dataUse(DataUse value) {
         dataUse = value;
         return self();
     }
 
-    /** What it allows the caller, or the caller allows himself. Default: no bounds. */
+    /** Sets the rate and spending limits that the client enforces. Default: none. */
     public B allowance(Allowance value) {
         allowance = value;
         return self();
     }
 
-    /** How long it may be silent. */
+    /** Sets the connect, first-text and idle timeouts. */
     public B patience(Patience value) {
         patience = value;
         return self();
@@ -113,21 +116,22 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
         return parameters;
     }
 
-    final HttpProvider service(Dialect dialect, boolean continues) {
-        List<Offer> all = offers;
-        if (continues) {
+    final HttpProvider buildProvider(Dialect dialect, boolean supportsContinuation) {
+        List<Offer> effectiveOffers = offers;
+        if (supportsContinuation) {
             features.add(Feature.CONTINUATION);
-            all = offers.stream().map(ServiceBuilder::continuing).toList();
+            effectiveOffers = offers.stream().map(ServiceBuilder::withContinuation).toList();
         }
         Profile profile =
-                new Profile(name, all, features, parameters, dataUse, allowance, patience);
+                new Profile(
+                        name, effectiveOffers, features, parameters, dataUse, allowance, patience);
         return new HttpProvider(profile, base, dialect, time);
     }
 
-    private static Offer continuing(Offer offer) {
-        EnumSet<Feature> more = EnumSet.of(Feature.CONTINUATION);
-        more.addAll(offer.features());
+    private static Offer withContinuation(Offer offer) {
+        EnumSet<Feature> features = EnumSet.of(Feature.CONTINUATION);
+        features.addAll(offer.features());
         return new Offer(
-                offer.model(), offer.aliases(), offer.contextTokens(), more, offer.price());
+                offer.model(), offer.aliases(), offer.contextTokens(), features, offer.price());
     }
 }

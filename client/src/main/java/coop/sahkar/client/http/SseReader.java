@@ -3,14 +3,14 @@ package coop.sahkar.client.http;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
-/** Server-sent events of a stream of lines. */
+/** Parses server-sent events from a stream of lines. */
 final class SseReader {
-    /** What comes. */
+    /** An event or a comment. */
     sealed interface Frame {
         /** An event; its name is empty when none was given. */
         record Event(String name, String data) implements Frame {}
 
-        /** A comment: the service is alive. */
+        /** A comment line, which providers send as a keep-alive. */
         record Comment() implements Frame {}
     }
 
@@ -20,25 +20,28 @@ final class SseReader {
         this.lines = lines;
     }
 
-    /** The next frame; null at the end. What an unfinished event left behind is dropped. */
+    /**
+     * Returns the next frame; null at the end of the stream. A trailing event without data is
+     * dropped.
+     */
     @Nullable Frame next() throws IOException, MalformedResponseException {
         StringBuilder data = new StringBuilder();
         String name = "";
-        boolean any = false;
+        boolean hasData = false;
         String line;
-        while ((line = lines.next()) != null) {
+        while ((line = lines.readLine()) != null) {
             if (line.isEmpty()) {
-                if (any) {
+                if (hasData) {
                     return new Frame.Event(name, data.toString());
                 }
                 name = "";
             } else if (line.startsWith(":")) {
-                if (!any) {
+                if (!hasData) {
                     return new Frame.Comment();
                 }
             } else if (line.startsWith("data:")) {
-                data.append(any ? "\n" : "").append(value(line, "data:"));
-                any = true;
+                data.append(hasData ? "\n" : "").append(value(line, "data:"));
+                hasData = true;
                 if (data.length() > ResponseLimits.MAX_EVENT_CHARS) {
                     throw new MalformedResponseException(
                             "sent an event of more than %s characters"
@@ -51,7 +54,7 @@ final class SseReader {
             }
         }
         // Some services leave out the blank line after the last event.
-        return any ? new Frame.Event(name, data.toString()) : null;
+        return hasData ? new Frame.Event(name, data.toString()) : null;
     }
 
     private static String value(String line, String field) {

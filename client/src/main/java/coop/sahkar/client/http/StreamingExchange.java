@@ -22,8 +22,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One request and its answer. A virtual thread of its own reads from the service and waits while
- * the reader of the answer is behind; cancelling interrupts it, which closes the exchange.
+ * One HTTP request and its response. A dedicated virtual thread reads from the provider and blocks
+ * while the consumer lags behind. Cancelling interrupts that thread, which closes the exchange.
  */
 final class StreamingExchange implements Answer {
     private static final System.Logger LOG = System.getLogger(StreamingExchange.class.getName());
@@ -35,32 +35,34 @@ final class StreamingExchange implements Answer {
     private final HttpClient client;
     private final HttpRequest request;
     private final String service;
-    private final Dialect.ResponseParser reading;
+    private final Dialect.ResponseParser parser;
     private final Time time;
     private final TimedQueue<AnswerEvent> events;
     private final Thread thread;
-    private final Consumer<StreamingExchange> whenOver;
+    private final Consumer<StreamingExchange> onDone;
     private volatile @Nullable InputStream body;
     private volatile boolean cancelled;
-    private boolean over;
+    private boolean finished;
 
     /**
-     * @param whenOver told when the exchange has ended, in whatever way
+     * Creates the exchange without starting it.
+     *
+     * @param onDone called when the exchange has ended, whatever the outcome
      */
     StreamingExchange(
             HttpClient client,
             HttpRequest request,
             String service,
-            Dialect.ResponseParser reading,
+            Dialect.ResponseParser parser,
             Time time,
-            Consumer<StreamingExchange> whenOver) {
-        this.whenOver = whenOver;
+            Consumer<StreamingExchange> onDone) {
+        this.onDone = onDone;
         this.client = client;
         this.request = request;
         this.service = service;
-        this.reading = reading;
+        this.parser = parser;
         this.time = time;
-        this.events = new TimedQueue<>(ResponseLimits.MAX_WAITING_EVENTS, time);
+        this.events = new TimedQueue<>(ResponseLimits.MAX_QUEUED_EVENTS, time);
         this.thread = AnswerThreads.thread("sahkar-http", this::run);
     }
 
@@ -70,8 +72,8 @@ final class StreamingExchange implements Answer {
     }
 
     @Override
-    public AnswerEvent take(Duration longest) throws InterruptedException {
-        AnswerEvent event = cancelled ? CANCELLED : events.poll(longest);
+    public AnswerEvent take(Duration timeout) throws InterruptedException {
+        AnswerEvent event = cancelled ? CANCELLED : events.poll(timeout);
         if (cancelled) {
             return CANCELLED;
         }
@@ -81,19 +83,19 @@ final class StreamingExchange implements Answer {
     @Override
     public void cancel() {
         cancelled = true;
-        // Wakes a reader that waits; one who comes later looks at the flag.
+        // Wakes a blocked consumer; a later one sees the flag.
         events.offer(CANCELLED);
         thread.interrupt();
-        InputStream open = body;
-        if (open != null) {
-            // Before Java 21 who reads from it does not hear an interrupt.
-            close(open);
+        InputStream in = body;
+        if (in != null) {
+            // Before Java 21, reads from the body stream ignore interrupts.
+            close(in);
         }
     }
 
-    private static void close(InputStream open) {
+    private static void close(InputStream in) {
         try {
-            open.close();
+            in.close();
         } catch (IOException e) {
             LOG.log(System.Logger.Level.DEBUG, "a cancelled answer does not close", e);
         }
@@ -103,10 +105,10 @@ final class StreamingExchange implements Answer {
         try {
             HttpResponse<InputStream> response =
                     client.send(request, HttpResponse.BodyHandlers.ofInputStream());
-            try (InputStream open = response.body()) {
-                body = open;
+            try (InputStream in = response.body()) {
+                body = in;
                 if (!cancelled) {
-                    read(response, open);
+                    read(response, in);
                 }
             }
         } catch (MalformedResponseException e) {
@@ -130,63 +132,63 @@ final class StreamingExchange implements Answer {
             fail(Failure.of(FailureKind.BROKEN, "%s: %s".formatted(service, e), e));
             throw e;
         } finally {
-            whenOver.accept(this);
+            onDone.accept(this);
         }
     }
 
     private static String reason(IOException e) {
-        String said = e.getMessage();
-        return said == null ? e.getClass().getSimpleName() : ErrorResponses.quoted(said);
+        String text = e.getMessage();
+        return text == null ? e.getClass().getSimpleName() : ErrorResponses.sanitize(text);
     }
 
     private void read(HttpResponse<InputStream> response, InputStream body)
             throws IOException, InterruptedException, MalformedResponseException {
-        var header = response.headers();
+        var headers = response.headers();
         if (response.statusCode() != 200) {
-            String said =
+            String text =
                     new String(
                             body.readNBytes(ResponseLimits.MAX_ERROR_BYTES),
                             StandardCharsets.UTF_8);
             fail(
                     ErrorResponses.of(
-                            service, response.statusCode(), header::firstValue, said, time.now()));
+                            service, response.statusCode(), headers::firstValue, text, time.now()));
             return;
         }
         put(new AnswerEvent.Alive());
-        var rest = RetryDelays.used(header::firstValue, time.now());
-        if (rest.isPresent()) {
-            put(new AnswerEvent.Exhausted(rest.get()));
+        var cooldown = RetryDelays.untilLimitReset(headers::firstValue, time.now());
+        if (cooldown.isPresent()) {
+            put(new AnswerEvent.Exhausted(cooldown.get()));
         }
-        String type = header.firstValue("content-type").orElse("").toLowerCase(Locale.ROOT);
+        String type = headers.firstValue("content-type").orElse("").toLowerCase(Locale.ROOT);
         if (type.startsWith("application/json")) {
-            putAll(reading.whole(whole(body)));
+            putAll(parser.parseBody(readJson(body)));
         } else if (type.isEmpty() || type.startsWith("text/event-stream")) {
-            stream(body);
+            readStream(body);
         } else {
             throw new MalformedResponseException(
                     "answered with %s, which is no answer; check the base URL"
-                            .formatted(ErrorResponses.quoted(type)));
+                            .formatted(ErrorResponses.sanitize(type)));
         }
     }
 
-    private void stream(InputStream body)
+    private void readStream(InputStream body)
             throws IOException, InterruptedException, MalformedResponseException {
         SseReader sse = new SseReader(new BoundedLineReader(body));
-        while (!over) {
+        while (!finished) {
             SseReader.Frame frame = sse.next();
             if (frame == null) {
-                putAll(reading.end());
+                putAll(parser.onEndOfStream());
                 return;
             }
             if (frame instanceof SseReader.Frame.Event event) {
-                putAll(reading.event(event.name(), event.data()));
+                putAll(parser.parseEvent(event.name(), event.data()));
             } else {
                 put(new AnswerEvent.Alive());
             }
         }
     }
 
-    static Json whole(InputStream body) throws IOException, MalformedResponseException {
+    static Json readJson(InputStream body) throws IOException, MalformedResponseException {
         byte[] bytes = body.readNBytes(ResponseLimits.MAX_BODY_BYTES + 1);
         if (bytes.length > ResponseLimits.MAX_BODY_BYTES) {
             throw new MalformedResponseException(
@@ -197,17 +199,17 @@ final class StreamingExchange implements Answer {
                 .orElseThrow(() -> new MalformedResponseException("sent what is no JSON"));
     }
 
-    private void putAll(List<AnswerEvent> all) throws InterruptedException {
-        for (AnswerEvent event : all) {
+    private void putAll(List<AnswerEvent> batch) throws InterruptedException {
+        for (AnswerEvent event : batch) {
             put(event);
         }
     }
 
     private void put(AnswerEvent event) throws InterruptedException {
-        if (over || cancelled) {
+        if (finished || cancelled) {
             return;
         }
-        over = event instanceof AnswerEvent.Finished || event instanceof AnswerEvent.Failed;
+        finished = event instanceof AnswerEvent.Finished || event instanceof AnswerEvent.Failed;
         events.put(event);
     }
 

@@ -12,14 +12,14 @@ import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Calls of tools that come in pieces. An index names the call that a piece belongs to, but some
- * services give all calls the same one, or none: a piece with a name begins another call where the
- * one before it has its own.
+ * Assembles streamed tool call deltas. A delta's index identifies its call, but some providers give
+ * all calls the same index, or none. A delta with a name therefore starts a new call if the
+ * previous call already has one.
  */
 final class ToolCallAccumulator {
-    private static final Set<String> KNOWN = Set.of("index", "id", "type", "function");
+    private static final Set<String> STANDARD_FIELDS = Set.of("index", "id", "type", "function");
 
-    /** What every service takes for an id. */
+    /** An id length that every provider accepts. */
     private static final int ID_LENGTH = 9;
 
     private static final class PartialCall {
@@ -27,77 +27,77 @@ final class ToolCallAccumulator {
         private String id = "";
         private String name = "";
         private final StringBuilder arguments = new StringBuilder();
-        private final Map<String, @Nullable Object> extra = new LinkedHashMap<>();
+        private final Map<String, @Nullable Object> extraFields = new LinkedHashMap<>();
 
         PartialCall(int index) {
             this.index = index;
         }
 
-        /** Whether a piece with this id and name is another call's. */
-        boolean isOver(String otherId, String otherName) {
+        /** Returns whether a delta with this id and name starts another call. */
+        boolean isDifferentCall(String otherId, String otherName) {
             if (otherName.isEmpty() || name.isEmpty()) {
                 return false;
             }
-            boolean named = !otherId.isEmpty() && !id.isEmpty();
-            return named ? !otherId.equals(id) : Json.parse(arguments.toString()).isPresent();
+            boolean bothHaveIds = !otherId.isEmpty() && !id.isEmpty();
+            return bothHaveIds ? !otherId.equals(id) : Json.parse(arguments.toString()).isPresent();
         }
     }
 
-    private final List<PartialCall> all = new ArrayList<>();
+    private final List<PartialCall> calls = new ArrayList<>();
 
-    /** Pieces in OpenAI's form. */
+    /** Adds deltas in OpenAI's format. */
     void add(Json toolCalls) throws MalformedResponseException {
-        for (Json piece : toolCalls.elements()) {
-            Json function = piece.get("function");
-            String id = piece.get("id").text();
+        for (Json delta : toolCalls.elements()) {
+            Json function = delta.get("function");
+            String id = delta.get("id").text();
             String name = function.get("name").text();
-            PartialCall call = callOf(piece.get("index"), id, name);
+            PartialCall call = findOrStart(delta.get("index"), id, name);
             call.id = call.id.isEmpty() ? id : call.id;
             call.name = call.name.isEmpty() ? name : call.name;
             Json arguments = function.get("arguments");
             append(call, arguments.isObject() ? Json.write(arguments) : arguments.text());
-            if (piece.value() instanceof Map<?, ?> members) {
-                members.forEach((member, value) -> {
-                    if (!KNOWN.contains(String.valueOf(member)) && value != null) {
-                        call.extra.put(String.valueOf(member), value);
+            if (delta.value() instanceof Map<?, ?> fields) {
+                fields.forEach((field, value) -> {
+                    if (!STANDARD_FIELDS.contains(String.valueOf(field)) && value != null) {
+                        call.extraFields.put(String.valueOf(field), value);
                     }
                 });
             }
         }
     }
 
-    private PartialCall callOf(Json numbered, String id, String name)
+    private PartialCall findOrStart(Json index, String id, String name)
             throws MalformedResponseException {
-        for (int i = all.size() - 1; i >= 0; i--) {
-            PartialCall call = all.get(i);
-            if (!numbered.isPresent() || call.index == numbered.integer()) {
-                return call.isOver(id, name) ? begin(call.index) : call;
+        for (int i = calls.size() - 1; i >= 0; i--) {
+            PartialCall call = calls.get(i);
+            if (!index.isPresent() || call.index == index.integer()) {
+                return call.isDifferentCall(id, name) ? startCall(call.index) : call;
             }
         }
-        return begin(numbered.integer());
+        return startCall(index.integer());
     }
 
-    private PartialCall begin(int index) throws MalformedResponseException {
-        if (all.size() >= ResponseLimits.MAX_TOOL_CALLS) {
+    private PartialCall startCall(int index) throws MalformedResponseException {
+        if (calls.size() >= ResponseLimits.MAX_TOOL_CALLS) {
             throw new MalformedResponseException(
                     "wants more than %s tools called".formatted(ResponseLimits.MAX_TOOL_CALLS));
         }
         PartialCall call = new PartialCall(index);
-        all.add(call);
+        calls.add(call);
         return call;
     }
 
-    /** A new call whose arguments follow. */
-    void begin(String id, String name) throws MalformedResponseException {
-        PartialCall call = begin(all.size());
+    /** Starts a call whose arguments follow. */
+    void startCall(String id, String name) throws MalformedResponseException {
+        PartialCall call = startCall(calls.size());
         call.id = id;
         call.name = name;
     }
 
-    /** More of the arguments of the last call. */
+    /** Appends to the arguments of the last call. */
     void append(String arguments) throws MalformedResponseException {
-        if (!all.isEmpty()) {
-            append(all.get(all.size() - 1), arguments);
+        if (!calls.isEmpty()) {
+            append(calls.get(calls.size() - 1), arguments);
         }
     }
 
@@ -110,13 +110,13 @@ final class ToolCallAccumulator {
     }
 
     /**
-     * The calls, in order.
+     * Returns the calls in order.
      *
-     * @param service which gave them
-     * @param thoughts what it thought before, if it may want that back; else null
+     * @param service the name of the provider that generated them
+     * @param reasoning the preceding reasoning, if the provider may need it back; otherwise null
      */
-    List<ToolCall> complete(String service, @Nullable String thoughts) {
-        return all.stream()
+    List<ToolCall> build(String service, @Nullable String reasoning) {
+        return calls.stream()
                 .filter(call -> !call.name.isEmpty())
                 .sorted(Comparator.comparingInt(call -> call.index))
                 .map(call ->
@@ -124,11 +124,12 @@ final class ToolCallAccumulator {
                                 call.id.isEmpty() ? newId() : call.id,
                                 call.name,
                                 call.arguments.isEmpty() ? "{}" : call.arguments.toString(),
-                                new ToolCallSignature(service, call.extra, thoughts).text()))
+                                new ToolCallSignature(service, call.extraFields, reasoning)
+                                        .encode()))
                 .toList();
     }
 
-    /** Some name no call, but want each result to name one. */
+    /** Some providers omit the call id but still require one in each tool result. */
     private static String newId() {
         StringBuilder id = new StringBuilder();
         while (id.length() < ID_LENGTH) {

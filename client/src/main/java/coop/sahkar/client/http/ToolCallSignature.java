@@ -6,42 +6,47 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a service gave with a call, and wants back: Gemini a signature of its thoughts, DeepSeek the
- * thoughts themselves. Others refuse what they do not know, so it goes to its own service alone.
+ * Provider state that must be sent back with a tool call: Gemini's thought signature or DeepSeek's
+ * reasoning. Other providers reject unknown fields, so it is only sent to the provider that issued
+ * it.
  *
- * @param service by its name in the client
- * @param call members of the call that OpenAI's API does not know
- * @param thoughts of the message that made the call; null where the service told none
+ * @param service the provider's name in the client
+ * @param extraFields the call's fields that are not part of the OpenAI API
+ * @param reasoning the reasoning of the message that made the call; null if the provider sent none
  */
 record ToolCallSignature(
-        String service, Map<String, @Nullable Object> call, @Nullable String thoughts) {
-    private static final String FROM = "from";
-    private static final String CALL = "call";
-    private static final String THOUGHTS = "thoughts";
+        String service, Map<String, @Nullable Object> extraFields, @Nullable String reasoning) {
+    private static final String PROVIDER_KEY = "from";
+    private static final String FIELDS_KEY = "call";
+    private static final String REASONING_KEY = "thoughts";
 
-    /** As it stands in a {@code ToolCall}; empty if there is nothing to give back. */
-    String text() {
-        if (call.isEmpty() && thoughts == null) {
+    /** Encodes this for {@code ToolCall.signature}; empty if there is nothing to send back. */
+    String encode() {
+        if (extraFields.isEmpty() && reasoning == null) {
             return "";
         }
-        Map<String, @Nullable Object> all = new LinkedHashMap<>();
-        all.put(FROM, service);
-        all.put(CALL, call);
-        all.put(THOUGHTS, thoughts);
-        return Json.write(all);
+        Map<String, @Nullable Object> json = new LinkedHashMap<>();
+        json.put(PROVIDER_KEY, service);
+        json.put(FIELDS_KEY, extraFields);
+        json.put(REASONING_KEY, reasoning);
+        return Json.write(json);
     }
 
-    /** Reads one for a service; of another's, or of no text of ours, nothing is left. */
-    static ToolCallSignature read(String text, String service) {
+    /**
+     * Decodes a signature for a provider; the result is empty if the text is malformed or was
+     * issued by another provider.
+     */
+    static ToolCallSignature decode(String text, String service) {
         Json json = Json.parse(text).orElse(new Json(null));
-        Map<String, @Nullable Object> call = new LinkedHashMap<>();
-        if (!json.get(FROM).text().equals(service)) {
-            return new ToolCallSignature(service, call, null);
+        Map<String, @Nullable Object> extraFields = new LinkedHashMap<>();
+        if (!json.get(PROVIDER_KEY).text().equals(service)) {
+            return new ToolCallSignature(service, extraFields, null);
         }
-        if (json.get(CALL).value() instanceof Map<?, ?> members) {
-            members.forEach((name, value) -> call.put(String.valueOf(name), value));
+        if (json.get(FIELDS_KEY).value() instanceof Map<?, ?> fields) {
+            fields.forEach((name, value) -> extraFields.put(String.valueOf(name), value));
         }
-        Json thoughts = json.get(THOUGHTS);
-        return new ToolCallSignature(service, call, thoughts.isPresent() ? thoughts.text() : null);
+        Json reasoning = json.get(REASONING_KEY);
+        return new ToolCallSignature(
+                service, extraFields, reasoning.isPresent() ? reasoning.text() : null);
     }
 }

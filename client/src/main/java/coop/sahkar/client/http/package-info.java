@@ -1,6 +1,6 @@
 /**
- * Services over HTTP: those that speak OpenAI's API and Anthropic's. Everything that is read is
- * bounded, and what is no answer becomes a failure that says what came instead.
+ * HTTP providers for the OpenAI and Anthropic APIs. All reads are bounded, and a malformed response
+ * becomes a failure that describes what was received.
  */
 @NullMarked
 package coop.sahkar.client.http;

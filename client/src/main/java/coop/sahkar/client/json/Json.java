@@ -17,26 +17,26 @@ import tools.jackson.core.StreamReadConstraints;
 import tools.jackson.core.json.JsonFactory;
 
 /**
- * A JSON value, read with bounds on depth and size. Asking for what is not there gives an empty
- * value, so that a path through unknown data is one expression.
+ * A JSON value, parsed with limits on depth and size. Accessing a missing member returns an empty
+ * value, so lookups can be chained without null checks.
  *
  * @param value a {@code Map}, {@code List}, {@code String}, {@code Number}, {@code Boolean} or null
  */
 public record Json(@Nullable Object value) {
-    private static final int DEPTH_AT_MOST = 64;
-    private static final int STRING_AT_MOST = 16 << 20;
-    private static final Json NOTHING = new Json(null);
+    private static final int MAX_DEPTH = 64;
+    private static final int MAX_STRING_LENGTH = 16 << 20;
+    private static final Json MISSING = new Json(null);
 
     private static final JsonFactory FACTORY =
             JsonFactory.builder()
                     .streamReadConstraints(
                             StreamReadConstraints.builder()
-                                    .maxNestingDepth(DEPTH_AT_MOST)
-                                    .maxStringLength(STRING_AT_MOST)
+                                    .maxNestingDepth(MAX_DEPTH)
+                                    .maxStringLength(MAX_STRING_LENGTH)
                                     .build())
                     .build();
 
-    /** Reads one value and nothing behind it; empty if the text is no JSON. */
+    /** Parses exactly one value; empty if the text is invalid JSON or has trailing content. */
     public static Optional<Json> parse(String text) {
         try (JsonParser parser = FACTORY.createParser(ObjectReadContext.empty(), text)) {
             if (parser.nextToken() == null) {
@@ -49,7 +49,7 @@ public record Json(@Nullable Object value) {
         }
     }
 
-    /** The text of a value. */
+    /** Serializes a value. */
     public static String write(@Nullable Object value) {
         StringWriter text = new StringWriter();
         try (JsonGenerator out = FACTORY.createGenerator(ObjectWriteContext.empty(), text)) {
@@ -58,24 +58,24 @@ public record Json(@Nullable Object value) {
         return text.toString();
     }
 
-    /** A member of an object. */
+    /** Returns a member of an object, or an empty value. */
     public Json get(String name) {
-        return value instanceof Map<?, ?> map ? new Json(map.get(name)) : NOTHING;
+        return value instanceof Map<?, ?> map ? new Json(map.get(name)) : MISSING;
     }
 
-    /** An element of an array. */
+    /** Returns an element of an array, or an empty value. */
     public Json get(int index) {
         return value instanceof List<?> list && index < list.size()
                 ? new Json(list.get(index))
-                : NOTHING;
+                : MISSING;
     }
 
-    /** The elements of an array; none of anything else. */
+    /** Returns the elements of an array; empty for any other type. */
     public List<Json> elements() {
         return value instanceof List<?> list ? list.stream().map(Json::new).toList() : List.of();
     }
 
-    /** Whether there is something, and not null. */
+    /** Returns whether the value exists and is not null. */
     public boolean isPresent() {
         return value != null;
     }
@@ -88,14 +88,14 @@ public record Json(@Nullable Object value) {
         return Boolean.TRUE.equals(value);
     }
 
-    /** A string as it is, a number or truth value as text; else empty. */
+    /** Returns a string, number or boolean as text; empty for any other type. */
     public String text() {
         return value instanceof String || value instanceof Number || value instanceof Boolean
                 ? String.valueOf(value)
                 : "";
     }
 
-    /** A number, cut to an int; 0 of anything else. */
+    /** Returns a number clamped to the int range; 0 for any other type. */
     public int integer() {
         return value instanceof Number number
                 ? (int) Math.max(Integer.MIN_VALUE, Math.min(number.longValue(), Integer.MAX_VALUE))
@@ -150,8 +150,8 @@ public record Json(@Nullable Object value) {
             out.writeEndArray();
         } else if (value instanceof Number number) {
             write(out, number);
-        } else if (value instanceof Boolean truth) {
-            out.writeBoolean(truth);
+        } else if (value instanceof Boolean bool) {
+            out.writeBoolean(bool);
         } else if (value == null) {
             out.writeNull();
         } else {

@@ -1,4 +1,4 @@
-/** JSON as values, on the streaming parser alone. */
+/** A minimal JSON value model that depends only on Jackson's streaming parser. */
 @NullMarked
 package coop.sahkar.client.json;
 

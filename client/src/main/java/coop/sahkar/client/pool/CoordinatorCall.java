@@ -13,30 +13,30 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One call to one coordinator. Events wait in a queue that cannot overflow, because the server is
- * only asked for as many as there is room for.
+ * One streaming gRPC call to one coordinator. The event queue cannot overflow, because flow control
+ * requests only as many events as it can hold.
  */
 final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, GenerationEvent> {
-    /** Events that may be on their way to a reader who has not asked for them yet. */
+    /** The flow control window: the maximum number of events in flight or queued. */
     private static final int WINDOW = 64;
 
-    /** What arrives. */
+    /** An item received from the call. */
     sealed interface Signal {
-        /** The next event. */
+        /** A generation event. */
         record Event(GenerationEvent event) implements Signal {}
 
-        /** The call is over. */
+        /** The end of the call. */
         record End(Status status) implements Signal {}
     }
 
     private final CoordinatorChannel coordinator;
-    private final TimedQueue<Signal> arrived;
+    private final TimedQueue<Signal> queue;
     private @Nullable ClientCallStreamObserver<GenerateRequest> call;
 
     private CoordinatorCall(CoordinatorChannel coordinator, Time time) {
         this.coordinator = coordinator;
-        // One place more than the window, for the end.
-        this.arrived = new TimedQueue<>(WINDOW + 1, time);
+        // One extra slot for the End signal.
+        this.queue = new TimedQueue<>(WINDOW + 1, time);
     }
 
     static CoordinatorCall start(
@@ -57,10 +57,10 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
     /**
      * Waits for the next signal; an {@code End} is the last.
      *
-     * @return nothing if none came in this time
+     * @return null on timeout
      */
-    @Nullable Signal take(Duration longest) throws InterruptedException {
-        Signal signal = arrived.poll(longest);
+    @Nullable Signal take(Duration timeout) throws InterruptedException {
+        Signal signal = queue.poll(timeout);
         if (signal instanceof Signal.Event && call != null) {
             call.request(1);
         }
@@ -95,7 +95,7 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
     }
 
     private void enqueue(Signal signal) {
-        if (!arrived.offer(signal)) {
+        if (!queue.offer(signal)) {
             throw new IllegalStateException("more events arrived than were requested");
         }
     }

@@ -12,29 +12,26 @@ import io.grpc.stub.MetadataUtils;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
-/**
- * A connection to one coordinator, made when it is first used.
- *
- * @param address where
- * @param channel gRPC's side of it
- */
+/** A lazily connected gRPC channel to one coordinator. */
 record CoordinatorChannel(CoordinatorAddress address, ManagedChannel channel) {
-    /** A silent connection is probed this often while an answer is awaited. */
+    /** The keep-alive ping interval of an idle connection with a call in progress. */
     private static final int KEEP_ALIVE_SECONDS = 20;
 
-    /** A probe not answered for this long ends the connection. */
+    /** The connection is closed if a ping is not acknowledged within this time. */
     private static final int KEEP_ALIVE_TIMEOUT_SECONDS = 10;
 
     private static final Metadata.Key<String> AUTHORIZATION =
             Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
 
-    private static final int CLOSE_SECONDS = 2;
+    private static final int CLOSE_TIMEOUT_SECONDS = 2;
 
     /**
-     * @param key shown with every call; empty for none
-     * @param transport in the open, or encrypted
+     * Creates the channel without connecting.
+     *
+     * @param key the API key sent with every call; empty for none
+     * @param transport plaintext or TLS
      */
-    static CoordinatorChannel to(
+    static CoordinatorChannel create(
             CoordinatorAddress address,
             Duration connectTimeout,
             String key,
@@ -68,7 +65,7 @@ record CoordinatorChannel(CoordinatorAddress address, ManagedChannel channel) {
     void close() {
         channel.shutdownNow();
         try {
-            channel.awaitTermination(CLOSE_SECONDS, TimeUnit.SECONDS);
+            channel.awaitTermination(CLOSE_TIMEOUT_SECONDS, TimeUnit.SECONDS);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -9,29 +9,31 @@ import java.util.List;
 import java.util.function.Function;
 
 /**
- * The coordinators a client knows: those it was told, and those that they name. The one that
- * answered last is asked first. Thread-safe.
+ * The coordinators that a client knows: the configured ones and those discovered from them. The one
+ * that last responded is tried first. Thread-safe.
  */
 final class CoordinatorRing {
     private static final System.Logger LOG = System.getLogger(CoordinatorRing.class.getName());
-    private static final int MOST = 32;
+    private static final int MAX_COORDINATORS = 32;
 
-    private final Function<CoordinatorAddress, CoordinatorChannel> dial;
+    private final Function<CoordinatorAddress, CoordinatorChannel> channelFactory;
     private final List<CoordinatorChannel> coordinators; // guarded by this
     private int preferred; // guarded by this
     private boolean closed; // guarded by this
 
     /**
-     * @param dial prepares a connection
+     * Creates the ring.
+     *
+     * @param channelFactory creates a channel without connecting it
      */
     CoordinatorRing(
             List<CoordinatorAddress> coordinators,
-            Function<CoordinatorAddress, CoordinatorChannel> dial) {
-        this.dial = dial;
-        this.coordinators = new ArrayList<>(coordinators.stream().map(dial).toList());
+            Function<CoordinatorAddress, CoordinatorChannel> channelFactory) {
+        this.channelFactory = channelFactory;
+        this.coordinators = new ArrayList<>(coordinators.stream().map(channelFactory).toList());
     }
 
-    /** Every coordinator once, the preferred one first. */
+    /** Returns every coordinator once, the preferred one first. */
     synchronized List<CoordinatorChannel> inOrder() {
         List<CoordinatorChannel> order = new ArrayList<>(coordinators.size());
         for (int i = 0; i < coordinators.size(); i++) {
@@ -44,14 +46,14 @@ final class CoordinatorRing {
         preferred = Math.max(0, coordinators.indexOf(coordinator));
     }
 
-    /** A coordinator names all of the pool; those not known yet are asked when the others fail. */
-    synchronized void learn(List<String> addresses) {
+    /** Adds the unknown addresses from a coordinator's list of its peers, as failover targets. */
+    synchronized void addDiscovered(List<String> addresses) {
         for (String address : addresses) {
             try {
-                CoordinatorAddress at = CoordinatorAddress.parse(address);
-                boolean known = coordinators.stream().anyMatch(c -> c.address().equals(at));
-                if (!known && !closed && coordinators.size() < MOST) {
-                    coordinators.add(dial.apply(at));
+                CoordinatorAddress parsed = CoordinatorAddress.parse(address);
+                boolean known = coordinators.stream().anyMatch(c -> c.address().equals(parsed));
+                if (!known && !closed && coordinators.size() < MAX_COORDINATORS) {
+                    coordinators.add(channelFactory.apply(parsed));
                 }
             } catch (IllegalArgumentException e) {
                 LOG.log(System.Logger.Level.DEBUG, "an address that is none", e);
@@ -64,11 +66,11 @@ final class CoordinatorRing {
         coordinators.forEach(CoordinatorChannel::close);
     }
 
-    static Failure unreachable(List<String> tried, Status status) {
+    static Failure unreachable(List<String> triedAddresses, Status status) {
         return Failure.of(
                 FailureKind.NETWORK,
                 "No coordinator answers at %s; check the address, that one is running (sahkar coordinator), and that its certificate is named if it speaks encrypted."
-                        .formatted(String.join(", ", tried)),
+                        .formatted(String.join(", ", triedAddresses)),
                 status.asException());
     }
 }

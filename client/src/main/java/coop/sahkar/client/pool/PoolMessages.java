@@ -28,13 +28,12 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Between the library's own values and the messages of the wire; what both ends share is read by
- * {@link coop.sahkar.proto.Wire}.
+ * Converts between the client's types and protobuf messages; types shared with the server are
+ * converted by {@link coop.sahkar.proto.Wire}.
  */
 final class PoolMessages {
     private PoolMessages() {}
 
-    /** The message for a call. */
     static GenerateRequest toMessage(Call call) {
         GenerationOptions options = call.request().options();
         GenerateRequest.Builder message =
@@ -46,33 +45,33 @@ final class PoolMessages {
                         .addAllStop(options.stop());
         if (call.request().format() instanceof AnswerFormat.JsonObject) {
             message.setJsonObject(true);
-        } else if (call.request().format() instanceof AnswerFormat.JsonSchema wanted) {
-            message.setJsonSchema(wanted.schema());
+        } else if (call.request().format() instanceof AnswerFormat.JsonSchema format) {
+            message.setJsonSchema(format.schema());
         }
         return message.build();
     }
 
     /**
-     * What a request goes on from.
+     * Starts a request with the model and its chat or prompt input.
      *
-     * @param delivered text that the reader of a prompt has already
+     * @param delivered text already delivered to the caller; appended to a raw prompt
      */
     static GenerateRequest.Builder input(InferenceRequest request, String model, String delivered) {
         GenerateRequest.Builder message = GenerateRequest.newBuilder().setModel(model);
-        return request.input() instanceof Input.Conversation said
-                ? message.setChat(chat(said.messages(), request.tools()))
+        return request.input() instanceof Input.Conversation conversation
+                ? message.setChat(chat(conversation.messages(), request.tools()))
                 : message.setPrompt(((Input.Prompt) request.input()).text() + delivered);
     }
 
     private static Chat chat(List<ChatMessage> messages, List<Tool> tools) {
         Chat.Builder chat = Chat.newBuilder();
-        for (ChatMessage said : messages) {
+        for (ChatMessage source : messages) {
             var message =
                     chat.addMessagesBuilder()
-                            .setRole(said.role().wireName())
-                            .setContent(said.content())
-                            .setCallId(said.toolCallId());
-            for (ToolCall call : said.toolCalls()) {
+                            .setRole(source.role().wireName())
+                            .setContent(source.content())
+                            .setCallId(source.toolCallId());
+            for (ToolCall call : source.toolCalls()) {
                 message.addCallsBuilder()
                         .setId(call.id())
                         .setName(call.name())
@@ -113,9 +112,9 @@ final class PoolMessages {
     }
 
     /**
-     * The end of an answer.
+     * Converts the final event of a generation.
      *
-     * @param calls the tools that it calls
+     * @param calls the tool calls parsed from the output
      */
     static AnswerEvent.Finished finished(Finished finished, List<ToolCall> calls) {
         Completion.FinishReason reason =
@@ -138,7 +137,7 @@ final class PoolMessages {
         return new AnswerEvent.Finished(reason, Optional.of(usage), Optional.of(timings), calls);
     }
 
-    /** What the router makes of a problem of the pool. */
+    /** Converts a pool error into a failure for the router. */
     static Failure failure(Problem problem) {
         FailureKind kind =
                 switch (problem.kind()) {
@@ -153,20 +152,21 @@ final class PoolMessages {
                     case UNAUTHORIZED -> FailureKind.AUTH;
                     case PROTOCOL, NOT_LEADER, INTERNAL -> FailureKind.BROKEN;
                 };
-        Optional<Duration> rest =
+        Optional<Duration> retryAfter =
                 problem.retryAfterMillis() == 0
                         ? Optional.empty()
                         : Optional.of(Duration.ofMillis(problem.retryAfterMillis()));
-        // The pool has looked for other ways by itself; only when it is full does time help.
-        boolean again =
+        // The pool has already tried other routes; a retry only helps if it is overloaded or
+        // rate-limited.
+        boolean retryable =
                 problem.kind() == Problem.Kind.OVERLOADED
                         || problem.kind() == Problem.Kind.RATE_LIMITED;
         return new Failure(
                 kind,
                 problem.message(),
                 problem.field(),
-                rest,
-                again,
+                retryAfter,
+                retryable,
                 Optional.of(problem.kind()),
                 null,
                 kind == FailureKind.BAD_REQUEST && Failure.isOption(problem.field()));
@@ -191,19 +191,21 @@ final class PoolMessages {
                 Optional.of(status.getDraftModel()).filter(id -> !id.isEmpty()));
     }
 
-    /** What a call's end means once a coordinator was reached. */
+    /** Converts the gRPC status of a call that did reach a coordinator. */
     static Problem problem(Status status, String coordinator) {
-        String said = status.getDescription() == null ? "" : status.getDescription();
+        String description = status.getDescription() == null ? "" : status.getDescription();
         return switch (status.getCode()) {
-            case INVALID_ARGUMENT, OUT_OF_RANGE -> Problem.of(Problem.Kind.INVALID_REQUEST, said);
-            case NOT_FOUND -> Problem.of(Problem.Kind.MODEL_NOT_FOUND, said);
-            case RESOURCE_EXHAUSTED -> Problem.of(Problem.Kind.OVERLOADED, said);
+            case INVALID_ARGUMENT, OUT_OF_RANGE ->
+                    Problem.of(Problem.Kind.INVALID_REQUEST, description);
+            case NOT_FOUND -> Problem.of(Problem.Kind.MODEL_NOT_FOUND, description);
+            case RESOURCE_EXHAUSTED -> Problem.of(Problem.Kind.OVERLOADED, description);
             case DEADLINE_EXCEEDED ->
                     Problem.of(
                             Problem.Kind.DEADLINE_EXCEEDED,
                             "The time allowed for the answer has passed.");
             case CANCELLED -> Problem.of(Problem.Kind.CANCELLED, "The generation was cancelled.");
-            case UNAUTHENTICATED, PERMISSION_DENIED -> Problem.of(Problem.Kind.UNAUTHORIZED, said);
+            case UNAUTHENTICATED, PERMISSION_DENIED ->
+                    Problem.of(Problem.Kind.UNAUTHORIZED, description);
             case UNIMPLEMENTED ->
                     Problem.of(
                             Problem.Kind.PROTOCOL,

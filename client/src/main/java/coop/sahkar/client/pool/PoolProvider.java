@@ -32,15 +32,16 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /**
- * A Sahkar pool. A request goes to the coordinator that answered last; when that one cannot be
- * reached, the next is asked, also in the middle of an answer, which goes on there behind what has
- * come. The pool finds other routes by itself and notices by itself when an answer stands still.
+ * A provider backed by a Sahkar pool. A request goes to the coordinator that last responded and
+ * fails over to the next if that one is unreachable. This also works mid-stream: the generation
+ * resumes after the text already received. The pool itself reroutes around lost workers and detects
+ * stalled generations.
  */
 public final class PoolProvider implements Provider {
-    /** What the pool is called unless it gets another name. */
+    /** The default provider name. */
     public static final String NAME = "pool";
 
-    private static final Duration QUESTION_TIMEOUT = Duration.ofSeconds(15);
+    private static final Duration RPC_TIMEOUT = Duration.ofSeconds(15);
     private static final Set<String> PARAMETERS =
             Set.of(
                     "seed",
@@ -66,7 +67,11 @@ public final class PoolProvider implements Provider {
     private final Time time;
 
     private PoolProvider(
-            String name, List<Offer> offers, CoordinatorRing ring, Duration connect, Time time) {
+            String name,
+            List<Offer> offers,
+            CoordinatorRing ring,
+            Duration connectTimeout,
+            Time time) {
         this.ring = ring;
         this.time = time;
         this.profile =
@@ -77,13 +82,13 @@ public final class PoolProvider implements Provider {
                         PARAMETERS,
                         DataUse.NO_TRAINING,
                         Allowance.UNBOUNDED,
-                        new Patience(connect, Patience.FOREVER, Patience.FOREVER));
+                        new Patience(connectTimeout, Patience.FOREVER, Patience.FOREVER));
     }
 
     /**
-     * The pool behind these coordinators. Nothing is connected until the first request.
+     * Creates a provider for the pool with these coordinators. It connects on the first request.
      *
-     * @throws IllegalArgumentException in a sentence, if one of them is no address
+     * @throws IllegalArgumentException if an address is invalid
      */
     public static PoolProvider at(String... addresses) {
         return at(
@@ -93,9 +98,9 @@ public final class PoolProvider implements Provider {
     }
 
     /**
-     * The pool behind these coordinators, at least one.
+     * Creates a named provider for the pool with these coordinators; at least one is required.
      *
-     * @param connectTimeout how long to wait for a connection before the next one is tried
+     * @param connectTimeout how long to wait for a connection before trying the next coordinator
      */
     public static PoolProvider at(
             String name, List<CoordinatorAddress> addresses, Duration connectTimeout) {
@@ -103,12 +108,11 @@ public final class PoolProvider implements Provider {
     }
 
     /**
-     * The same with an API key, and encrypted if that is wanted.
+     * Creates a provider with an API key and optional TLS.
      *
-     * @param key what the pool's operator gave the caller; empty for none
-     * @param transport in the open, or encrypted as {@link Transport#trusting} says
-     * @throws IllegalArgumentException in a sentence, if there is no address or the key has
-     *     characters that no key has
+     * @param key the API key issued by the pool's operator; empty for none
+     * @param transport plaintext, or TLS from {@link Transport#trusting}
+     * @throws IllegalArgumentException if there is no address or the key has invalid characters
      */
     public static PoolProvider at(
             String name,
@@ -120,7 +124,7 @@ public final class PoolProvider implements Provider {
     }
 
     /**
-     * The same with a clock for its timeouts, which should be the client's.
+     * Creates a provider with a clock for its timeouts, which should be the client's.
      *
      * @throws IllegalArgumentException if there is no address or the key has invalid characters
      */
@@ -141,11 +145,13 @@ public final class PoolProvider implements Provider {
         CoordinatorRing ring =
                 new CoordinatorRing(
                         addresses,
-                        at -> CoordinatorChannel.to(at, connectTimeout, key, transport, time));
+                        at -> CoordinatorChannel.create(at, connectTimeout, key, transport, time));
         return new PoolProvider(name, List.of(), ring, connectTimeout, time);
     }
 
-    /** The same pool, asked for these models only; their aliases are what requests may say. */
+    /**
+     * Returns a provider for the same pool that is restricted to these models and their aliases.
+     */
     public PoolProvider offering(Offer... offers) {
         return new PoolProvider(
                 profile.name(), List.of(offers), ring, profile.patience().connect(), time);
@@ -162,16 +168,15 @@ public final class PoolProvider implements Provider {
     }
 
     /**
-     * The models of the pool, by name.
+     * Lists the pool's models, sorted by name.
      *
-     * @throws InferenceException if no coordinator can be asked
+     * @throws InferenceException if no coordinator responds
      */
     public List<ModelInfo> models() {
-        return fromAny(channel ->
+        return callAnyCoordinator(channel ->
                         ModelsGrpc.newBlockingStub(channel)
                                 .withDeadlineAfter(
-                                        time.stretch(QUESTION_TIMEOUT.toMillis()),
-                                        TimeUnit.MILLISECONDS)
+                                        time.stretch(RPC_TIMEOUT.toMillis()), TimeUnit.MILLISECONDS)
                                 .list(ListModelsRequest.getDefaultInstance()))
                 .getModelsList()
                 .stream()
@@ -182,11 +187,10 @@ public final class PoolProvider implements Provider {
     @Override
     public OptionalInt countTokens(InferenceRequest request, String model) {
         CountTokensReply reply =
-                fromAny(channel ->
+                callAnyCoordinator(channel ->
                         GenerationGrpc.newBlockingStub(channel)
                                 .withDeadlineAfter(
-                                        time.stretch(QUESTION_TIMEOUT.toMillis()),
-                                        TimeUnit.MILLISECONDS)
+                                        time.stretch(RPC_TIMEOUT.toMillis()), TimeUnit.MILLISECONDS)
                                 .countTokens(PoolMessages.input(request, model, "").build()));
         if (reply.hasProblem()) {
             throw InferenceException.of(
@@ -195,26 +199,26 @@ public final class PoolProvider implements Provider {
         return OptionalInt.of(reply.getTokens());
     }
 
-    /** What the first coordinator that can be reached says. */
-    private <A> A fromAny(Function<Channel, A> question) {
+    /** Runs a unary RPC on the first reachable coordinator. */
+    private <A> A callAnyCoordinator(Function<Channel, A> rpc) {
         List<String> unreachable = new ArrayList<>();
-        Status last = Status.UNAVAILABLE;
+        Status lastStatus = Status.UNAVAILABLE;
         for (CoordinatorChannel coordinator : ring.inOrder()) {
             try {
-                A reply = question.apply(coordinator.channel());
+                A reply = rpc.apply(coordinator.channel());
                 ring.prefer(coordinator);
                 return reply;
             } catch (StatusRuntimeException e) {
-                String where = coordinator.address().toString();
-                last = e.getStatus();
-                if (last.getCode() != Status.Code.UNAVAILABLE) {
+                String address = coordinator.address().toString();
+                lastStatus = e.getStatus();
+                if (lastStatus.getCode() != Status.Code.UNAVAILABLE) {
                     throw InferenceException.of(
-                            PoolMessages.failure(PoolMessages.problem(last, where)));
+                            PoolMessages.failure(PoolMessages.problem(lastStatus, address)));
                 }
-                unreachable.add(where);
+                unreachable.add(address);
             }
         }
-        throw InferenceException.of(CoordinatorRing.unreachable(unreachable, last));
+        throw InferenceException.of(CoordinatorRing.unreachable(unreachable, lastStatus));
     }
 
     @Override

@@ -22,15 +22,15 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An answer of the pool, from the first coordinator that takes the request. When that one is lost
- * in the middle the answer goes on through another, behind what has come here.
+ * A pool's response, from the first coordinator that accepts the request. If that coordinator is
+ * lost mid-stream, the generation resumes through another one, after the text already received.
  */
 final class PoolResponse implements Answer {
-    /** How long another coordinator is looked for in the middle of an answer. */
-    private static final long RESUME_NANOS = TimeUnit.SECONDS.toNanos(30);
+    /** How long to look for another coordinator after losing one mid-stream. */
+    private static final long RESUME_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(30);
 
-    /** Pause before those are asked once more that could not be reached. */
-    private static final long AGAIN_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    /** The delay before retrying the coordinators after all of them have failed. */
+    private static final long RETRY_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
     private final GenerateRequest request;
     private final @Nullable Deadline deadline;
@@ -38,18 +38,18 @@ final class PoolResponse implements Answer {
     private Iterator<CoordinatorChannel> coordinators;
     private final CoordinatorRing ring;
     private final Time time;
-    private final ToolCallExtractor calls;
-    private @Nullable AnswerEvent last;
+    private final ToolCallExtractor toolCalls;
+    private @Nullable AnswerEvent pendingEnd;
 
-    /** Why the coordinator that answered last cannot do it. */
-    private @Nullable Problem told;
+    /** The error from the last coordinator that rejected the request. */
+    private @Nullable Problem lastProblem;
 
     private final List<String> unreachable = new ArrayList<>();
     private volatile CoordinatorCall current;
     private volatile boolean cancelled;
-    private boolean heard;
-    private long lostNanos;
-    private boolean lost;
+    private boolean receivedEvent;
+    private long lostAtNanos;
+    private boolean resuming;
 
     PoolResponse(Call call, CoordinatorRing ring, Time time) {
         this.request = PoolMessages.toMessage(call);
@@ -59,23 +59,23 @@ final class PoolResponse implements Answer {
                         .orElse(null);
         this.ring = ring;
         this.time = time;
-        this.calls = new ToolCallExtractor(call.request().tools());
+        this.toolCalls = new ToolCallExtractor(call.request().tools());
         this.coordinators = ring.inOrder().iterator();
         this.current = CoordinatorCall.start(coordinators.next(), request, deadline, time);
     }
 
     @Override
-    public AnswerEvent take(Duration longest) throws InterruptedException {
-        if (last != null) {
-            return last;
+    public AnswerEvent take(Duration timeout) throws InterruptedException {
+        if (pendingEnd != null) {
+            return pendingEnd;
         }
-        Signal signal = current.take(longest);
+        Signal signal = current.take(timeout);
         if (signal == null) {
             return new AnswerEvent.Silence();
         }
-        return signal instanceof Signal.Event came
-                ? take(came.event())
-                : end(((Signal.End) signal).status());
+        return signal instanceof Signal.Event received
+                ? take(received.event())
+                : onCallEnd(((Signal.End) signal).status());
     }
 
     @Override
@@ -86,71 +86,75 @@ final class PoolResponse implements Answer {
 
     private AnswerEvent take(GenerationEvent event) {
         if (event.getEventCase() == GenerationEvent.EventCase.FAILED) {
-            return problem(coop.sahkar.proto.Wire.fromWire(event.getFailed().getProblem()));
+            return onProblem(coop.sahkar.proto.Wire.fromWire(event.getFailed().getProblem()));
         }
-        boolean first = !heard;
-        if (first || lost) {
-            heard = true;
-            lost = false;
+        boolean first = !receivedEvent;
+        if (first || resuming) {
+            receivedEvent = true;
+            resuming = false;
             ring.prefer(current.coordinator());
         }
-        progress.heard(event);
+        progress.onEvent(event);
         return switch (event.getEventCase()) {
             case STARTED -> {
-                ring.learn(event.getStarted().getCoordinatorsList());
-                calls.started(event.getStarted());
+                ring.addDiscovered(event.getStarted().getCoordinatorsList());
+                toolCalls.onStarted(event.getStarted());
                 yield first
                         ? new AnswerEvent.Started(PoolMessages.answering(event.getStarted()))
                         : new AnswerEvent.Alive();
             }
-            case DELTA -> piece(event.getDelta());
-            case FINISHED -> finished(event.getFinished());
+            case DELTA -> onDelta(event.getDelta());
+            case FINISHED -> onFinished(event.getFinished());
             case PREFILLED, REROUTED, LEAVING, FAILED, EVENT_NOT_SET -> new AnswerEvent.Alive();
         };
     }
 
-    private AnswerEvent piece(Delta delta) {
+    private AnswerEvent onDelta(Delta delta) {
         return new AnswerEvent.Piece(
                 new TextPiece(
-                        calls.read(delta.getText()), delta.getPosition(), delta.getTokensCount()));
+                        toolCalls.read(delta.getText()),
+                        delta.getPosition(),
+                        delta.getTokensCount()));
     }
 
-    /** Text that could have begun a call, and is none after all, comes before the end. */
-    private AnswerEvent finished(Finished finished) {
-        String rest = calls.end();
-        AnswerEvent end = PoolMessages.finished(finished, calls.complete());
-        if (rest.isEmpty()) {
+    /** Text held back as a possible start of a tool call is emitted before the end event. */
+    private AnswerEvent onFinished(Finished finished) {
+        String remainingText = toolCalls.flush();
+        AnswerEvent end = PoolMessages.finished(finished, toolCalls.toolCalls());
+        if (remainingText.isEmpty()) {
             return end;
         }
-        last = end;
-        return new AnswerEvent.Piece(new TextPiece(rest, -1, 0));
+        pendingEnd = end;
+        return new AnswerEvent.Piece(new TextPiece(remainingText, -1, 0));
     }
 
-    private AnswerEvent problem(Problem problem) {
-        // A coordinator that cannot do it has done nothing yet: another may, and one that has just
-        // started may know less of the workers.
-        boolean elsewhere =
+    private AnswerEvent onProblem(Problem problem) {
+        // The rejecting coordinator has not started generating, so another may be tried; one that
+        // has just started may not know all workers yet.
+        boolean tryAnother =
                 problem.kind() == Problem.Kind.NOT_LEADER
                         || problem.kind() == Problem.Kind.MODEL_INCOMPLETE;
-        if (elsewhere && !heard) {
-            told = problem;
-            if (moveOn()) {
+        if (tryAnother && !receivedEvent) {
+            lastProblem = problem;
+            if (tryNextCoordinator()) {
                 return new AnswerEvent.Alive();
             }
         }
-        if (problem.kind() == Problem.Kind.NOT_LEADER && goesOn()) {
+        if (problem.kind() == Problem.Kind.NOT_LEADER && tryResume()) {
             return new AnswerEvent.Alive();
         }
         return new AnswerEvent.Failed(PoolMessages.failure(problem));
     }
 
-    private AnswerEvent end(Status status) {
-        String where = current.coordinator().address().toString();
-        if (status.getCode() == Status.Code.UNAVAILABLE && !heard && !cancelled) {
-            unreachable.add(where);
-            return moveOn() ? new AnswerEvent.Alive() : new AnswerEvent.Failed(nobody(status));
+    private AnswerEvent onCallEnd(Status status) {
+        String address = current.coordinator().address().toString();
+        if (status.getCode() == Status.Code.UNAVAILABLE && !receivedEvent && !cancelled) {
+            unreachable.add(address);
+            return tryNextCoordinator()
+                    ? new AnswerEvent.Alive()
+                    : new AnswerEvent.Failed(allCoordinatorsFailed(status));
         }
-        if (brokenOff(status) && goesOn()) {
+        if (isConnectionLoss(status) && tryResume()) {
             return new AnswerEvent.Alive();
         }
         Problem problem =
@@ -158,20 +162,22 @@ final class PoolResponse implements Answer {
                         ? Problem.of(
                                 Problem.Kind.PROTOCOL,
                                 "The coordinator at %s ended the answer without saying how."
-                                        .formatted(where))
-                        : PoolMessages.problem(status, where);
+                                        .formatted(address))
+                        : PoolMessages.problem(status, address);
         return new AnswerEvent.Failed(PoolMessages.failure(problem));
     }
 
-    /** What one of them said tells more than that others could not be reached. */
-    private Failure nobody(Status status) {
-        return told == null
+    /** Prefers a coordinator's own error, which is more informative than a connection failure. */
+    private Failure allCoordinatorsFailed(Status status) {
+        return lastProblem == null
                 ? CoordinatorRing.unreachable(unreachable, status)
-                : PoolMessages.failure(told);
+                : PoolMessages.failure(lastProblem);
     }
 
-    /** A coordinator that ends says UNAVAILABLE, or, caught in the middle, one of the others. */
-    private static boolean brokenOff(Status status) {
+    /**
+     * A coordinator that shuts down reports UNAVAILABLE or, in mid-call, one of the other codes.
+     */
+    private static boolean isConnectionLoss(Status status) {
         return switch (status.getCode()) {
             case UNAVAILABLE, INTERNAL, CANCELLED, UNKNOWN -> true;
             default -> false;
@@ -179,33 +185,34 @@ final class PoolResponse implements Answer {
     }
 
     /**
-     * Goes on through another coordinator, each once and all of them again and again for a while.
+     * Resumes through another coordinator, cycling through all of them until the resume timeout.
      */
-    private boolean goesOn() {
-        if (!progress.resumable() || cancelled) {
+    private boolean tryResume() {
+        if (!progress.isResumable() || cancelled) {
             return false;
         }
         long now = time.nanoTime();
-        if (!lost) {
-            lost = true;
-            lostNanos = now;
-            coordinators = others();
-        } else if (now - lostNanos > time.stretch(RESUME_NANOS)) {
+        if (!resuming) {
+            resuming = true;
+            lostAtNanos = now;
+            coordinators = failoverOrder();
+        } else if (now - lostAtNanos > time.stretch(RESUME_TIMEOUT_NANOS)) {
             return false;
         } else if (!coordinators.hasNext()) {
-            time.park(AGAIN_NANOS, TimeUnit.NANOSECONDS);
+            time.park(RETRY_DELAY_NANOS, TimeUnit.NANOSECONDS);
             coordinators = ring.inOrder().iterator();
         }
         current =
-                CoordinatorCall.start(coordinators.next(), progress.goOn(request), deadline, time);
+                CoordinatorCall.start(
+                        coordinators.next(), progress.resumeRequest(request), deadline, time);
         if (cancelled) {
             current.cancel();
         }
         return true;
     }
 
-    /** All, the one that was lost last. */
-    private Iterator<CoordinatorChannel> others() {
+    /** Returns all coordinators, with the lost one last. */
+    private Iterator<CoordinatorChannel> failoverOrder() {
         List<CoordinatorChannel> order = new ArrayList<>(ring.inOrder());
         if (order.remove(current.coordinator())) {
             order.add(current.coordinator());
@@ -213,7 +220,7 @@ final class PoolResponse implements Answer {
         return order.iterator();
     }
 
-    private boolean moveOn() {
+    private boolean tryNextCoordinator() {
         if (!coordinators.hasNext()) {
             return false;
         }

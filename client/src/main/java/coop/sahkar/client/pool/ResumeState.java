@@ -11,63 +11,68 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** How far an answer has come here: what another coordinator must know to go on with it. */
+/**
+ * Tracks what the client has received of a generation, which another coordinator needs to resume
+ * it.
+ */
 final class ResumeState {
-    private final List<Integer> committed = new ArrayList<>();
-    private @Nullable ResumePoint point;
+    private final List<Integer> committedTokens = new ArrayList<>();
+    private @Nullable ResumePoint resumePoint;
     private String requestId = "";
     private long deliveredBytes;
     private int attempts;
 
-    /** A coordinator said something; not the last word. */
-    void heard(GenerationEvent event) {
+    /** Records a generation event; terminal events are ignored. */
+    void onEvent(GenerationEvent event) {
         switch (event.getEventCase()) {
-            case STARTED -> started(event.getStarted());
+            case STARTED -> onStarted(event.getStarted());
             case REROUTED -> {
                 if (event.getRerouted().hasResume()) {
-                    at(event.getRerouted().getResume());
+                    setResumePoint(event.getRerouted().getResume());
                 }
             }
-            case DELTA -> delta(event.getDelta());
+            case DELTA -> onDelta(event.getDelta());
             case PREFILLED, LEAVING, FINISHED, FAILED, EVENT_NOT_SET -> {}
         }
     }
 
-    private void started(Started started) {
+    private void onStarted(Started started) {
         requestId = started.getRequestId();
         if (started.hasResume()) {
-            at(started.getResume());
+            setResumePoint(started.getResume());
         }
     }
 
-    private void at(ResumePoint newer) {
-        point = newer;
+    private void setResumePoint(ResumePoint newer) {
+        resumePoint = newer;
         attempts = 0;
     }
 
-    private void delta(Delta delta) {
-        committed.addAll(delta.getTokensList());
+    private void onDelta(Delta delta) {
+        committedTokens.addAll(delta.getTokensList());
         deliveredBytes += delta.getText().getBytes(StandardCharsets.UTF_8).length;
     }
 
-    /** Whether a coordinator has said how to go on without it. */
-    boolean resumable() {
-        return point != null;
+    /** Returns whether a coordinator has sent a resume point. */
+    boolean isResumable() {
+        return resumePoint != null;
     }
 
-    /** The request for another coordinator, behind what came here; each is another try. */
-    GenerateRequest goOn(GenerateRequest first) {
-        ResumePoint from = point;
+    /**
+     * Builds the request that resumes after the received output. Each call counts as a new attempt.
+     */
+    GenerateRequest resumeRequest(GenerateRequest original) {
+        ResumePoint from = resumePoint;
         if (from == null) {
-            return first;
+            return original;
         }
         attempts++;
-        return first.toBuilder()
+        return original.toBuilder()
                 .setRequestId(requestId)
                 .setResume(
                         Resume.newBuilder()
                                 .setPoint(from)
-                                .addAllCommitted(committed)
+                                .addAllCommitted(committedTokens)
                                 .setDeliveredBytes(deliveredBytes)
                                 .setAttempt(attempts))
                 .build();

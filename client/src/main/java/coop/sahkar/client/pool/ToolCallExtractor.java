@@ -12,56 +12,62 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** Tells the calls in a pool's answer from its text. Owned by the answer's reader. */
+/**
+ * Separates tool calls from the content of a pool's response. Confined to the thread that reads the
+ * response.
+ */
 final class ToolCallExtractor {
-    private final Set<String> names;
-    private final CalledFunctions called = new CalledFunctions();
+    private final Set<String> toolNames;
+    private final CalledFunctions calledTools = new CalledFunctions();
     private @Nullable CallReader reader;
-    private String request = "";
+    private String requestId = "";
 
-    ToolCallExtractor(List<Tool> offered) {
-        names = offered.stream().map(Tool::name).collect(Collectors.toUnmodifiableSet());
+    ToolCallExtractor(List<Tool> tools) {
+        toolNames = tools.stream().map(Tool::name).collect(Collectors.toUnmodifiableSet());
     }
 
-    /** It is known how the model writes calls; another coordinator may say it once more. */
-    void started(Started started) {
-        if (reader == null && !names.isEmpty()) {
-            reader = new CallRules(names, true).reader(started);
-            request = started.getRequestId();
+    /**
+     * Creates the parser for the model's tool call syntax. Ignores the repeated event after a
+     * failover.
+     */
+    void onStarted(Started started) {
+        if (reader == null && !toolNames.isEmpty()) {
+            reader = new CallRules(toolNames, true).reader(started);
+            requestId = started.getRequestId();
         }
     }
 
-    /** More of the answer; what of it is text to show. */
-    String read(String more) {
-        return reader == null ? more : take(reader.read(more));
+    /** Parses more output and returns the part that is content. */
+    String read(String chunk) {
+        return reader == null ? chunk : collect(reader.read(chunk));
     }
 
-    /** The answer is complete; what of the rest is text to show. */
-    String end() {
-        return reader == null ? "" : take(reader.end());
+    /** Ends parsing and returns the content that was held back. */
+    String flush() {
+        return reader == null ? "" : collect(reader.end());
     }
 
-    private String take(List<CallReader.Part> parts) {
-        StringBuilder shown = new StringBuilder();
+    private String collect(List<CallReader.Part> parts) {
+        StringBuilder content = new StringBuilder();
         for (CallReader.Part part : parts) {
-            if (part instanceof CallReader.Part.Text said) {
-                shown.append(said.text());
+            if (part instanceof CallReader.Part.Text textPart) {
+                content.append(textPart.text());
             } else {
-                called.add(part);
+                calledTools.add(part);
             }
         }
-        return shown.toString();
+        return content.toString();
     }
 
-    /** The calls so far. */
-    List<ToolCall> complete() {
+    /** Returns the tool calls parsed so far. */
+    List<ToolCall> toolCalls() {
         List<ToolCall> calls = new ArrayList<>();
-        for (int i = 0; i < called.count(); i++) {
+        for (int i = 0; i < calledTools.count(); i++) {
             calls.add(
                     new ToolCall(
-                            "call_%s_%s".formatted(request, i),
-                            called.name(i),
-                            called.arguments(i)));
+                            "call_%s_%s".formatted(requestId, i),
+                            calledTools.name(i),
+                            calledTools.arguments(i)));
         }
         return calls;
     }

@@ -1,6 +1,6 @@
 /**
- * The pool as a provider: gRPC to any of its coordinators. Generated protobuf classes stay inside
- * {@code PoolMessages}, {@code CoordinatorCall} and {@code PoolResponse}.
+ * The pool as a provider, over gRPC to any of its coordinators. Generated protobuf classes do not
+ * leave this package.
  */
 @NullMarked
 package coop.sahkar.client.pool;

@@ -1,16 +1,16 @@
 package coop.sahkar.client.provider;
 
 /**
- * What a provider allows a caller, or a caller allows himself there. The client keeps count and
- * does not send what would go beyond. Minutes and days are any 60 seconds and any 24 hours. 0 is no
- * bound.
+ * Rate and spending limits for one provider, set by the provider or by the caller. The client
+ * tracks usage and does not send a request that would exceed them. Minutes and days are sliding
+ * windows. 0 means unlimited.
  *
- * @param requestsPerMinute requests begun
- * @param requestsPerDay requests begun
- * @param tokensPerMinute tokens of prompts and answers together
- * @param tokensPerDay tokens of prompts and answers together
- * @param concurrent answers under way at once
- * @param microDollarsPerDay money spent, in millionths of a US dollar
+ * @param requestsPerMinute requests started per minute
+ * @param requestsPerDay requests started per day
+ * @param tokensPerMinute prompt and completion tokens per minute
+ * @param tokensPerDay prompt and completion tokens per day
+ * @param concurrent requests in progress at once
+ * @param microDollarsPerDay daily spending, in millionths of a US dollar
  */
 public record Allowance(
         int requestsPerMinute,
@@ -19,7 +19,7 @@ public record Allowance(
         long tokensPerDay,
         int concurrent,
         long microDollarsPerDay) {
-    /** No bound at all. */
+    /** No limits. */
     public static final Allowance UNBOUNDED = new Allowance(0, 0, 0, 0, 0, 0);
 
     public Allowance {
@@ -33,12 +33,12 @@ public record Allowance(
         }
     }
 
-    /** Bounds on requests. */
+    /** Creates limits on the request rate only. */
     public static Allowance requests(int perMinute, int perDay) {
         return new Allowance(perMinute, perDay, 0, 0, 0, 0);
     }
 
-    /** The same with bounds on tokens. */
+    /** Returns a copy with the given token limits. */
     public Allowance tokens(long perMinute, long perDay) {
         return new Allowance(
                 requestsPerMinute,
@@ -49,18 +49,18 @@ public record Allowance(
                 microDollarsPerDay);
     }
 
-    /** The same with so many answers at once. */
-    public Allowance concurrent(int answers) {
+    /** Returns a copy with the given concurrency limit. */
+    public Allowance concurrent(int maxConcurrent) {
         return new Allowance(
                 requestsPerMinute,
                 requestsPerDay,
                 tokensPerMinute,
                 tokensPerDay,
-                answers,
+                maxConcurrent,
                 microDollarsPerDay);
     }
 
-    /** The same with so much money a day. */
+    /** Returns a copy with the given daily spending limit. */
     public Allowance dollarsPerDay(double dollars) {
         return new Allowance(
                 requestsPerMinute,

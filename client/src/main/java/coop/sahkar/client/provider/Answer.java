@@ -2,17 +2,20 @@ package coop.sahkar.client.provider;
 
 import java.time.Duration;
 
-/** One answer as one provider gives it. One thread takes; any thread may cancel. */
+/**
+ * The event stream of one response from one provider. One thread consumes it; any thread may cancel
+ * it.
+ */
 public interface Answer {
     /**
-     * Waits for the next event. {@link AnswerEvent.Finished} and {@link AnswerEvent.Failed} are the
-     * last ones.
+     * Waits for the next event. {@link AnswerEvent.Finished} and {@link AnswerEvent.Failed} are
+     * terminal.
      *
-     * @param longest how long to wait
-     * @return the event, or {@link AnswerEvent.Silence} when none came in that time
+     * @param timeout how long to wait
+     * @return the event, or {@link AnswerEvent.Silence} on timeout
      */
-    AnswerEvent take(Duration longest) throws InterruptedException;
+    AnswerEvent take(Duration timeout) throws InterruptedException;
 
-    /** Ends the work at the provider; a reader that waits gets a failure soon. */
+    /** Cancels the generation at the provider; a blocked consumer soon receives a failure. */
     void cancel();
 }

@@ -8,27 +8,30 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 
-/** What happens while a provider answers. */
+/** An event in a provider's response stream. */
 public sealed interface AnswerEvent {
-    /** The provider is at work; says who answers. */
+    /** Generation has started; identifies the model and route. */
     record Started(Answering answering) implements AnswerEvent {}
 
-    /** A sign of life without text: a keep-alive, or part of the prompt computed. */
+    /** Activity without text: a keep-alive or prefill progress. */
     record Alive() implements AnswerEvent {}
 
     /** The next piece of text. */
     record Piece(TextPiece piece) implements AnswerEvent {}
 
-    /** The provider says that it takes nothing more for a while; the answer itself goes on. */
+    /**
+     * The provider's rate limit is exhausted for the duration {@code rest}; the current response
+     * continues.
+     */
     record Exhausted(Duration rest) implements AnswerEvent {}
 
     /**
-     * The answer is complete.
+     * The response is complete.
      *
-     * @param reason why it ended
-     * @param usage tokens as the provider counted them; empty when it did not say
-     * @param timings as the provider measured them; empty when it did not say
-     * @param toolCalls the tools the model wants called, complete
+     * @param reason why generation ended
+     * @param usage the provider's token counts; empty if not reported
+     * @param timings the provider's timings; empty if not reported
+     * @param toolCalls the complete tool calls that the model requests
      */
     record Finished(
             Completion.FinishReason reason,
@@ -41,9 +44,9 @@ public sealed interface AnswerEvent {
         }
     }
 
-    /** The answer cannot be completed here. */
+    /** This provider cannot complete the response. */
     record Failed(Failure failure) implements AnswerEvent {}
 
-    /** Nothing came in the time the reader was willing to wait. */
+    /** No event arrived before the consumer's timeout. */
     record Silence() implements AnswerEvent {}
 }

@@ -5,15 +5,15 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * What a provider is asked.
+ * A request as sent to one provider.
  *
- * @param request as the caller made it
+ * @param request the caller's original request
  * @param model the model's name at this provider
- * @param delivered text that the reader has already, from another provider; the answer goes on
- *     behind it. Empty at first
- * @param maxTokens most tokens to generate from here; 0: as many as the provider grants
- * @param seed used when the request names none and the provider takes one
- * @param timeLeft how long the answer may take; empty: as long as it takes
+ * @param delivered text that another provider has already delivered and that this response must
+ *     continue; empty on the first attempt
+ * @param maxTokens the maximum number of further tokens to generate; 0 for the provider's default
+ * @param seed used if the request has no seed and the provider supports one
+ * @param timeLeft the time until the request's deadline; empty for none
  */
 public record Call(
         InferenceRequest request,

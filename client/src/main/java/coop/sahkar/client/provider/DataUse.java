@@ -1,11 +1,11 @@
 package coop.sahkar.client.provider;
 
-/** Whether a provider trains models on what it is sent, by its own terms. */
+/** Whether a provider trains models on request data, according to its own terms. */
 public enum DataUse {
-    /** It says that it does not. */
+    /** The provider states that it does not train on request data. */
     NO_TRAINING,
-    /** It does, or keeps the right to. */
+    /** The provider trains on request data, or reserves the right to. */
     TRAINING,
-    /** Nobody has said; treated like {@link #TRAINING}. */
+    /** The terms are unknown; treated like {@link #TRAINING}. */
     UNKNOWN
 }

@@ -7,17 +7,17 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Why a provider did not answer, or not to the end.
+ * Describes why a provider's response did not start or did not complete.
  *
- * @param kind decides what is done next
- * @param message one or two sentences for a person
- * @param field the request field at fault; empty when none is
- * @param retryAfter how long the provider says to leave it alone; empty when it does not
- * @param again whether the same provider may be asked once more for the same request
- * @param problem the pool's own name for it; empty where it has none
- * @param cause what was thrown, if anything was
- * @param elsewhere whether another provider may answer though the kind says that none will: what
- *     was refused is this provider's own limit, such as an option that its model does not take
+ * @param kind determines retry and failover
+ * @param message a short message for users
+ * @param field the invalid request field; empty if there is none
+ * @param retryAfter the retry delay that the provider requested; empty if none
+ * @param again whether the same request may be retried with the same provider
+ * @param problem the equivalent pool error kind; empty if there is none
+ * @param cause the underlying exception, if any
+ * @param elsewhere whether another provider may succeed even though the kind is final, because the
+ *     rejection is specific to this provider, such as an option that its model does not support
  */
 public record Failure(
         FailureKind kind,
@@ -34,7 +34,10 @@ public record Failure(
         }
     }
 
-    /** A failure that any provider would answer with, if its kind is final. */
+    /**
+     * Creates a failure that is not provider-specific: if its kind is final, no other provider is
+     * tried.
+     */
     public Failure(
             FailureKind kind,
             String message,
@@ -46,62 +49,65 @@ public record Failure(
         this(kind, message, field, retryAfter, again, problem, cause, false);
     }
 
-    /** A failure of which nothing more is known. */
+    /** Creates a failure with the defaults of its kind. */
     public static Failure of(FailureKind kind, String message) {
         return new Failure(
-                kind, message, "", Optional.empty(), kind.passes(), problemOf(kind), null);
+                kind, message, "", Optional.empty(), kind.passes(), problemKindOf(kind), null);
     }
 
-    /** The same, with what was thrown. */
+    /** Creates a failure with the defaults of its kind and a cause. */
     public static Failure of(FailureKind kind, String message, Throwable cause) {
         return new Failure(
-                kind, message, "", Optional.empty(), kind.passes(), problemOf(kind), cause);
+                kind, message, "", Optional.empty(), kind.passes(), problemKindOf(kind), cause);
     }
 
     public Failure field(String name) {
         return new Failure(kind, message, name, retryAfter, again, problem, cause, elsewhere);
     }
 
-    public Failure retryAfter(Optional<Duration> rest) {
-        return new Failure(kind, message, field, rest, again, problem, cause, elsewhere);
+    public Failure retryAfter(Optional<Duration> delay) {
+        return new Failure(kind, message, field, delay, again, problem, cause, elsewhere);
     }
 
-    /** Whether the same provider may be asked once more for the same request. */
-    public Failure again(boolean may) {
-        return new Failure(kind, message, field, retryAfter, may, problem, cause, elsewhere);
+    /** Returns a copy that states whether the request may be retried with the same provider. */
+    public Failure again(boolean retryable) {
+        return new Failure(kind, message, field, retryAfter, retryable, problem, cause, elsewhere);
     }
 
-    /** The same as a limit of this provider alone: another may answer. */
+    /** Returns a copy marked as specific to this provider, so that another may be tried. */
     public Failure ownLimit() {
         return new Failure(kind, message, field, retryAfter, again, problem, cause, true);
     }
 
     /**
-     * Whether a field names an option, which some models take and others do not, and not what was
-     * said.
+     * Returns whether a field is an option, whose support varies by model, as opposed to the input
+     * or the model name.
      */
     public static boolean isOption(String field) {
         return !field.isEmpty() && !field.matches("(messages|input|prompt|model)\\b.*");
     }
 
-    /** Whether no other provider may be asked. */
+    /** Returns whether failover to another provider is ruled out. */
     public boolean isFinal() {
         return kind.isFinal() && !elsewhere;
     }
 
-    /** The same as another kind: what is a broken connection before any text is worse after. */
-    public Failure as(FailureKind other) {
+    /**
+     * Returns a copy with another kind, for example to reclassify a connection loss after text was
+     * delivered.
+     */
+    public Failure as(FailureKind newKind) {
         return new Failure(
-                other,
+                newKind,
                 message,
                 field,
                 retryAfter,
-                other.passes(),
-                problem.or(() -> problemOf(other)),
+                newKind.passes(),
+                problem.or(() -> problemKindOf(newKind)),
                 cause);
     }
 
-    private static Optional<Problem.Kind> problemOf(FailureKind kind) {
+    private static Optional<Problem.Kind> problemKindOf(FailureKind kind) {
         return switch (kind) {
             case AUTH -> Optional.of(Problem.Kind.UNAUTHORIZED);
             case NOT_FOUND -> Optional.of(Problem.Kind.MODEL_NOT_FOUND);

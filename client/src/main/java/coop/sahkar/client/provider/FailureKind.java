@@ -1,35 +1,41 @@
 package coop.sahkar.client.provider;
 
-/** Why a provider did not answer. The kind alone decides what is done next. */
+/** The category of a provider failure, which determines retry and failover. */
 public enum FailureKind {
-    /** The key is missing, wrong, or not good for this. */
+    /** The API key is missing, invalid or lacks permission. */
     AUTH,
-    /** No such model, or nothing at this address. */
+    /** The model or endpoint does not exist. */
     NOT_FOUND,
-    /** The caller's request is wrong and would be wrong anywhere. */
+    /** The request is invalid for any provider. */
     BAD_REQUEST,
-    /** Prompt and answer do not fit the model's context; a longer one may do. */
+    /**
+     * The prompt and completion do not fit in the model's context; a model with a longer one may
+     * work.
+     */
     CONTEXT,
-    /** Too many requests or tokens for now. */
+    /** A request or token rate limit was exceeded. */
     RATE,
-    /** What the caller may use, or pay for, is used up. */
+    /** The caller's quota or credit is exhausted. */
     QUOTA,
-    /** The provider has no room, or is broken in a way that passes. */
+    /** The provider is overloaded or has a transient error. */
     OVERLOAD,
-    /** Nothing came before patience ended. */
+    /** The provider timed out before sending any text. */
     TIMEOUT,
-    /** No connection, or it broke before any text. */
+    /** The connection failed, or was lost before any text. */
     NETWORK,
-    /** It broke, failed or fell silent after some text. */
+    /** The provider disconnected, failed or timed out after sending some text. */
     MID_STREAM,
-    /** It answered with what is no answer: other content, bad JSON, a redirect, too much. */
+    /** The response was malformed: wrong content type, invalid JSON, a redirect, or too large. */
     BROKEN,
-    /** The caller cancelled. */
+    /** The caller cancelled the request. */
     CANCELLED,
-    /** The caller's time is over. */
+    /** The caller's deadline passed. */
     DEADLINE;
 
-    /** Whether no other provider may be asked: the caller has to change something, or stopped. */
+    /**
+     * Returns whether failover is pointless: the caller must change the request, or no longer waits
+     * for it.
+     */
     public boolean isFinal() {
         return switch (this) {
             case BAD_REQUEST, CANCELLED, DEADLINE -> true;
@@ -47,7 +53,10 @@ public enum FailureKind {
         };
     }
 
-    /** Whether the same provider may well answer the same request a little later. */
+    /**
+     * Returns whether the failure is transient, so that the same provider may succeed a little
+     * later.
+     */
     public boolean passes() {
         return switch (this) {
             case RATE, OVERLOAD, TIMEOUT, NETWORK -> true;
@@ -64,7 +73,7 @@ public enum FailureKind {
         };
     }
 
-    /** Whether trying again at once is better than going elsewhere first. */
+    /** Returns whether a quick retry with the same provider is preferable to failover. */
     public boolean isBlip() {
         return this == NETWORK || this == OVERLOAD;
     }

@@ -1,19 +1,19 @@
 package coop.sahkar.client.provider;
 
-/** What a model may be asked for. A request that needs one a provider lacks is not sent there. */
+/** A model capability. A request is not sent to a provider that lacks a feature it needs. */
 public enum Feature {
-    /** Conversations. */
+    /** Chat completions. */
     CHAT,
-    /** Plain text, continued as it stands. */
+    /** Raw text completions. */
     PROMPT,
-    /** Tools that the model may ask to be called. */
+    /** Tool calling. */
     TOOLS,
     /** Images in messages. */
     VISION,
-    /** Answers that are some JSON object. */
+    /** JSON mode: the response is any JSON object. */
     JSON_OBJECT,
-    /** Answers that follow a JSON schema. */
+    /** Structured outputs: the response conforms to a JSON schema. */
     JSON_SCHEMA,
-    /** A conversation whose last message is the beginning of the answer to go on with. */
+    /** Assistant prefill: continuing a conversation's trailing, partial assistant message. */
     CONTINUATION
 }

@@ -7,12 +7,12 @@ import java.util.Set;
 /**
  * A model that a provider offers.
  *
- * @param model its name there
- * @param aliases other names that requests may use for it, so that one name finds the same model,
- *     or one as good, at several providers
- * @param contextTokens longest context; 0: not known
- * @param features what it may be asked for
- * @param price what its tokens cost
+ * @param model the model's name at that provider
+ * @param aliases other names that requests may use, so that one name selects the same or an
+ *     equivalent model at several providers
+ * @param contextTokens the context length; 0 if unknown
+ * @param features the features that it supports
+ * @param price its token price
  */
 public record Offer(
         String model, List<String> aliases, int contextTokens, Set<Feature> features, Price price) {
@@ -25,7 +25,7 @@ public record Offer(
         }
     }
 
-    /** A free model with a conversation's features and a context that is not known. */
+    /** Creates a free model that supports chat and raw prompts, with an unknown context length. */
     public static Offer of(String model) {
         return new Offer(model, List.of(), 0, Set.of(Feature.CHAT, Feature.PROMPT), Price.FREE);
     }
@@ -38,15 +38,15 @@ public record Offer(
         return new Offer(model, aliases, tokens, features, price);
     }
 
-    public Offer features(Feature... all) {
-        return new Offer(model, aliases, contextTokens, Set.of(all), price);
+    public Offer features(Feature... values) {
+        return new Offer(model, aliases, contextTokens, Set.of(values), price);
     }
 
-    public Offer price(Price tokens) {
-        return new Offer(model, aliases, contextTokens, features, tokens);
+    public Offer price(Price newPrice) {
+        return new Offer(model, aliases, contextTokens, features, newPrice);
     }
 
-    /** Whether a request for this name means this model. */
+    /** Returns whether the name is this model's name or one of its aliases. */
     public boolean answersTo(String name) {
         return model.equals(name) || aliases.contains(name);
     }

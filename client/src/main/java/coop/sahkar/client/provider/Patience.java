@@ -4,14 +4,14 @@ import coop.sahkar.proto.time.Time;
 import java.time.Duration;
 
 /**
- * How long a provider may be silent.
+ * A provider's timeouts.
  *
- * @param connect until a connection stands
- * @param first from the question to the first text, keep-alives or not
- * @param silence between two signs of life after the first text; a keep-alive is one
+ * @param connect the connect timeout
+ * @param first the timeout from the request to the first text; keep-alives do not reset it
+ * @param silence the idle timeout after the first text; keep-alives reset it
  */
 public record Patience(Duration connect, Duration first, Duration silence) {
-    /** Longer than anybody waits. */
+    /** Effectively no timeout. */
     public static final Duration FOREVER = Duration.ofDays(365);
 
     /** 5 s to connect, 60 s to the first text, 30 s between pieces. */
@@ -19,7 +19,7 @@ public record Patience(Duration connect, Duration first, Duration silence) {
             new Patience(Duration.ofSeconds(5), Duration.ofSeconds(60), Duration.ofSeconds(30));
 
     public Patience {
-        if (isNone(connect) || isNone(first) || isNone(silence)) {
+        if (isNotPositive(connect) || isNotPositive(first) || isNotPositive(silence)) {
             throw new IllegalArgumentException("patience must be positive");
         }
     }
@@ -37,7 +37,7 @@ public record Patience(Duration connect, Duration first, Duration silence) {
         return stretched.compareTo(FOREVER) < 0 ? stretched : FOREVER;
     }
 
-    private static boolean isNone(Duration time) {
-        return time.isZero() || time.isNegative();
+    private static boolean isNotPositive(Duration duration) {
+        return duration.isZero() || duration.isNegative();
     }
 }

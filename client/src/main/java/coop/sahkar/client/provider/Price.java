@@ -1,10 +1,10 @@
 package coop.sahkar.client.provider;
 
 /**
- * What tokens cost, in millionths of a US dollar per million tokens.
+ * A token price, in millionths of a US dollar per million tokens.
  *
- * @param input tokens of the prompt
- * @param output tokens generated
+ * @param input the price of prompt tokens
+ * @param output the price of completion tokens
  */
 public record Price(long input, long output) {
     /** Costs nothing. */
@@ -18,12 +18,12 @@ public record Price(long input, long output) {
         }
     }
 
-    /** A price in US dollars per million tokens, as price lists have it. */
+    /** Creates a price from US dollars per million tokens, the unit of most price lists. */
     public static Price dollarsPerMillion(double input, double output) {
         return new Price(Math.round(input * MILLION), Math.round(output * MILLION));
     }
 
-    /** The cost of so many tokens, in millionths of a dollar, rounded up. */
+    /** Returns the cost of the given tokens in millionths of a dollar, rounded up. */
     public long microDollars(long promptTokens, long completionTokens) {
         return (promptTokens * input + completionTokens * output + MILLION - 1) / MILLION;
     }

@@ -5,16 +5,16 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * What is known of a provider before it is asked.
+ * The static description of a provider.
  *
- * @param name in results, reports and sentences; a client knows no two of one name
- * @param offers its models; empty: any name is passed on to it
- * @param features of models it was not told about
- * @param parameters options it takes beyond temperature, top_p, stop and the length, by their names
- *     in OpenAI's API
- * @param dataUse whether it trains on what it is sent
- * @param allowance what it allows the caller
- * @param patience how long it may be silent
+ * @param name its name in results, reports and error messages; unique within a client
+ * @param offers its models; if empty, any model name is passed through
+ * @param features the features of models that are not listed in {@code offers}
+ * @param parameters the options that it supports beyond temperature, top_p, stop and max_tokens, by
+ *     their names in the OpenAI API
+ * @param dataUse whether it trains on request data
+ * @param allowance its rate and spending limits
+ * @param patience its timeouts
  */
 public record Profile(
         String name,
@@ -34,9 +34,9 @@ public record Profile(
     }
 
     /**
-     * The model meant by a name.
+     * Resolves a model name.
      *
-     * @param name as requested; empty: the provider's first
+     * @param name the requested name or alias; empty selects the provider's first model
      */
     public Optional<Offer> offer(String name) {
         if (offers.isEmpty()) {

@@ -5,37 +5,39 @@ import java.util.List;
 import java.util.OptionalInt;
 
 /**
- * A service that answers. Many threads use one at a time. A provider does not try again and does
- * not ask elsewhere; the client's router is the only one who does.
+ * An inference service. Implementations must be thread-safe and must not retry or fail over; only
+ * the client's router does that.
  */
 public interface Provider extends AutoCloseable {
-    /** What is known of it before it is asked. */
+    /** Returns the provider's static description. */
     Profile profile();
 
     /**
-     * Begins an answer and returns at once. Whatever the service does wrong comes as an {@link
-     * AnswerEvent.Failed}, never as an exception.
+     * Starts a request and returns immediately. Service errors are reported as {@link
+     * AnswerEvent.Failed}, never thrown.
      */
     Answer ask(Call call);
 
     /**
-     * Names of the models the service offers to this caller now.
+     * Lists the models that the service currently offers to this caller.
      *
-     * @throws coop.sahkar.client.InferenceException if it cannot be asked, or refuses the key
+     * @throws coop.sahkar.client.InferenceException if the service is unreachable or rejects the
+     *     API key
      */
     List<String> modelNames();
 
     /**
-     * Tokens of a request's prompt as the service itself counts them; empty where it has no way to.
+     * Counts the prompt tokens with the service's tokenizer; empty if that is not supported.
      *
      * @param model the model's name at this provider
-     * @throws coop.sahkar.client.InferenceException if it cannot be asked, or refuses to tell
+     * @throws coop.sahkar.client.InferenceException if the service is unreachable or rejects the
+     *     request
      */
     default OptionalInt countTokens(InferenceRequest request, String model) {
         return OptionalInt.empty();
     }
 
-    /** Ends what is running and drops connections. */
+    /** Cancels running requests and closes the connections. */
     @Override
     void close();
 }

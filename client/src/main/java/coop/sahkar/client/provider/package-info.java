@@ -1,7 +1,7 @@
 /**
- * What a service that answers looks like to the client: {@link
- * coop.sahkar.client.provider.Provider} and the values it takes and gives. Implement it to add a
- * service that speaks neither the pool's protocol nor OpenAI's nor Anthropic's.
+ * The service provider interface of the client: {@link coop.sahkar.client.provider.Provider} and
+ * its value types. Implement it to add a service that uses neither the pool's protocol nor the
+ * OpenAI or Anthropic API.
  */
 @NullMarked
 package coop.sahkar.client.provider;

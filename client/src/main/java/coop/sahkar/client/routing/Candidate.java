@@ -4,15 +4,15 @@ import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Profile;
 
 /**
- * A provider with the model it would answer with.
+ * A provider together with the model that it would use for a request.
  *
- * @param index its place in the caller's list
- * @param profile what is known of the provider
+ * @param index the provider's position in the configured list
+ * @param profile the provider's description
  * @param offer the model
  */
 public record Candidate(int index, Profile profile, Offer offer) {
 
-    /** The pair that rests when it fails. */
+    /** Returns the key under which failures and cooldowns are tracked. */
     public Pair pair() {
         return new Pair(profile.name(), offer.model());
     }
@@ -21,7 +21,7 @@ public record Candidate(int index, Profile profile, Offer offer) {
      * A provider and one of its models.
      *
      * @param provider the provider's name
-     * @param model the model's name there
+     * @param model the model's name at that provider
      */
     public record Pair(String provider, String model) implements Comparable<Pair> {
         @Override

@@ -6,22 +6,22 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * What happened to one request so far.
+ * The attempt history of one request.
  *
- * @param missed who was asked in vain, in order
- * @param delivered whether the reader has text already
- * @param waitedMillis how long it waited for providers, in all
+ * @param missed the failed attempts, in order
+ * @param delivered whether the caller has already received text
+ * @param waitedMillis the total time spent waiting for providers
  */
 public record Course(List<Miss> missed, boolean delivered, long waitedMillis) {
-    /** Nobody was asked yet. */
+    /** The history before the first attempt. */
     public static final Course NEW = new Course(List.of(), false, 0);
 
     /**
-     * A provider asked in vain.
+     * A failed attempt.
      *
-     * @param candidate which
-     * @param failure why
-     * @param againAtMillis when it may be asked again for this request
+     * @param candidate the provider and model
+     * @param failure why it failed
+     * @param againAtMillis when this request may be retried with the same candidate
      */
     public record Miss(Candidate candidate, Failure failure, long againAtMillis) {}
 
@@ -30,32 +30,35 @@ public record Course(List<Miss> missed, boolean delivered, long waitedMillis) {
     }
 
     /**
-     * After one more failure.
+     * Returns a copy with one more failed attempt.
      *
-     * @param chance in [0, 1): spreads the retries of many clients
+     * @param jitter a random value in [0, 1) that jitters the backoff
      */
     public Course missed(
-            Candidate candidate, Failure failure, Policy policy, long nowMillis, double chance) {
-        int before = times(candidate.pair());
+            Candidate candidate, Failure failure, Policy policy, long nowMillis, double jitter) {
+        int previousFailures = failureCount(candidate.pair());
         long backoff =
-                (long) ((policy.backoff().toMillis() << Math.min(before, 10)) * (0.5 + chance));
-        long again = nowMillis + failure.retryAfter().map(r -> r.toMillis()).orElse(backoff);
-        List<Miss> all = new ArrayList<>(missed);
-        all.add(new Miss(candidate, failure, again));
-        return new Course(all, delivered, waitedMillis);
+                (long)
+                        ((policy.backoff().toMillis() << Math.min(previousFailures, 10))
+                                * (0.5 + jitter));
+        long retryAtMillis =
+                nowMillis + failure.retryAfter().map(r -> r.toMillis()).orElse(backoff);
+        List<Miss> updated = new ArrayList<>(missed);
+        updated.add(new Miss(candidate, failure, retryAtMillis));
+        return new Course(updated, delivered, waitedMillis);
     }
 
-    /** Text reached the reader. */
+    /** Returns a copy that records that the caller has received text. */
     public Course withDelivery() {
         return delivered ? this : new Course(missed, true, waitedMillis);
     }
 
-    /** Time passed in waiting. */
+    /** Returns a copy with additional waiting time. */
     public Course waited(long millis) {
         return new Course(missed, delivered, waitedMillis + millis);
     }
 
-    /** The last miss. */
+    /** Returns the last failed attempt. */
     public Optional<Miss> last() {
         return missed.isEmpty() ? Optional.empty() : Optional.of(missed.get(missed.size() - 1));
     }
@@ -66,12 +69,12 @@ public record Course(List<Miss> missed, boolean delivered, long waitedMillis) {
                 .reduce((earlier, later) -> later);
     }
 
-    int times(Candidate.Pair pair) {
+    int failureCount(Candidate.Pair pair) {
         return (int) missed.stream().filter(m -> m.candidate.pair().equals(pair)).count();
     }
 
-    /** The longest context that was too short, when one was. */
-    int contextTooShort() {
+    /** Returns the longest context length that this request has exceeded; 0 if none. */
+    int longestExceededContext() {
         return missed.stream()
                 .filter(m -> m.failure.kind() == coop.sahkar.client.provider.FailureKind.CONTEXT)
                 .mapToInt(m -> Math.max(1, m.candidate.offer().contextTokens()))

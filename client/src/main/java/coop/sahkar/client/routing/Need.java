@@ -9,13 +9,13 @@ import java.util.Set;
 import java.util.SortedSet;
 
 /**
- * What a request asks of whoever answers it.
+ * What a request requires of a provider.
  *
- * @param model the name requested
- * @param features what it must be able to do
- * @param parameters what it must take
- * @param promptTokens of the prompt, estimated
- * @param answerTokens most of the answer; 0: not said
+ * @param model the requested model name
+ * @param features the required features
+ * @param parameters the options that the provider must support
+ * @param promptTokens the estimated number of prompt tokens
+ * @param answerTokens the request's {@code max_tokens}; 0 if not set
  */
 public record Need(
         String model,
@@ -23,21 +23,24 @@ public record Need(
         SortedSet<String> parameters,
         int promptTokens,
         int answerTokens) {
-    /** An estimate may be this much too high; only what surely does not fit is not sent. */
-    private static final double SURE = 0.6;
+    /**
+     * Discounts the token estimate, so that a provider is skipped only if the prompt certainly does
+     * not fit.
+     */
+    private static final double ESTIMATE_LOWER_BOUND = 0.6;
 
-    /** What an answer of unknown length is taken to need when limits are kept. */
-    private static final int USUAL_ANSWER_TOKENS = 512;
+    /** The completion length assumed for rate limiting when {@code max_tokens} is not set. */
+    private static final int DEFAULT_COMPLETION_TOKENS = 512;
 
-    /** What a request needs. */
+    /** Derives the requirements of a request. */
     public static Need of(InferenceRequest request) {
         EnumSet<Feature> features = EnumSet.noneOf(Feature.class);
-        if (request.input() instanceof Input.Conversation said) {
+        if (request.input() instanceof Input.Conversation conversation) {
             features.add(Feature.CHAT);
-            if (said.messages().stream().anyMatch(m -> !m.images().isEmpty())) {
+            if (conversation.messages().stream().anyMatch(m -> !m.images().isEmpty())) {
                 features.add(Feature.VISION);
             }
-            if (said.messages().stream().anyMatch(Need::usesTools)) {
+            if (conversation.messages().stream().anyMatch(Need::usesTools)) {
                 features.add(Feature.TOOLS);
             }
         } else {
@@ -63,18 +66,18 @@ public record Need(
         return !message.toolCalls().isEmpty() || !message.toolCallId().isEmpty();
     }
 
-    /** The fewest tokens of context it can need. */
-    int surelyTokens() {
-        return (int) (promptTokens * SURE) + Math.max(1, answerTokens);
+    /** Returns a lower bound for the context length that the request needs. */
+    int minContextTokens() {
+        return (int) (promptTokens * ESTIMATE_LOWER_BOUND) + Math.max(1, answerTokens);
     }
 
-    /** What it is taken to use, for limits. */
+    /** Returns the expected prompt and completion tokens, for rate limiting. */
     public long likelyTokens() {
         return (long) promptTokens + likelyAnswerTokens();
     }
 
-    /** What its answer is taken to use. */
+    /** Returns the expected completion tokens. */
     public int likelyAnswerTokens() {
-        return answerTokens == 0 ? USUAL_ANSWER_TOKENS : answerTokens;
+        return answerTokens == 0 ? DEFAULT_COMPLETION_TOKENS : answerTokens;
     }
 }

@@ -3,20 +3,18 @@ package coop.sahkar.client.routing;
 import java.time.Duration;
 
 /**
- * How a client chooses among its providers, and when it goes on to another.
+ * Controls how a client selects providers, retries and fails over.
  *
- * @param preference which of the providers that can answer is asked first
- * @param retries how many times more one provider is asked for one request, where that may help
- * @param backoff the wait before the first of these; doubled each time, and varied by chance
- * @param waitAtMost how long one request may wait in all for providers that rest or are at their
- *     limits
- * @param attemptsAtMost how many times anybody is asked for one request
- * @param rests whether a provider that failed is left alone for a while; one that says how long is
- *     left alone that long
- * @param mayTrain the caller's consent that providers which train on what they are sent, or of
- *     which that is not known, are asked
- * @param mayContinue the caller's consent that another provider goes on with a half-delivered
- *     answer
+ * @param preference the order in which eligible providers are tried
+ * @param retries the maximum number of retries per provider and request, for retryable failures
+ * @param backoff the delay before the first retry; doubled each time, with jitter
+ * @param waitAtMost the maximum total time that a request waits for providers in cooldown or at
+ *     their limits
+ * @param attemptsAtMost the maximum number of attempts per request, across all providers
+ * @param rests whether a failed provider gets a cooldown, as long as its retry delay if it states
+ *     one
+ * @param mayTrain whether to use providers that train on request data or whose terms are unknown
+ * @param mayContinue whether another provider may continue a partially delivered response
  */
 public record Policy(
         Preference preference,
@@ -27,17 +25,20 @@ public record Policy(
         boolean rests,
         boolean mayTrain,
         boolean mayContinue) {
-    /** Which provider goes first. */
+    /** The order in which providers are tried. */
     public enum Preference {
-        /** As the caller listed them. */
+        /** Configuration order. */
         ORDER,
-        /** What the request is expected to cost. */
+        /** Lowest expected cost first. */
         COST,
-        /** Time to the first text, as seen before; one never asked goes first. */
+        /** Lowest observed time to first token first; untried providers come before all others. */
         LATENCY
     }
 
-    /** In order; two retries; waits up to ten seconds; no consents. */
+    /**
+     * Configuration order, two retries and up to ten seconds of waiting; no training and no
+     * continuation.
+     */
     public static final Policy FALLBACK =
             new Policy(
                     Preference.ORDER,
@@ -49,7 +50,7 @@ public record Policy(
                     false,
                     false);
 
-    /** Asked once, nothing remembered: for a pool alone, which finds other ways by itself. */
+    /** A single attempt without cooldowns; for a pool alone, which reroutes internally. */
     public static final Policy ONCE =
             new Policy(
                     Preference.ORDER,
@@ -71,15 +72,10 @@ public record Policy(
         }
     }
 
-    public Policy prefer(Preference first) {
+    public Policy prefer(Preference newPreference) {
         return new Policy(
-                first, retries, backoff, waitAtMost, attemptsAtMost, rests, mayTrain, mayContinue);
-    }
-
-    public Policy retries(int times) {
-        return new Policy(
-                preference,
-                times,
+                newPreference,
+                retries,
                 backoff,
                 waitAtMost,
                 attemptsAtMost,
@@ -88,11 +84,11 @@ public record Policy(
                 mayContinue);
     }
 
-    public Policy backoff(Duration first) {
+    public Policy retries(int count) {
         return new Policy(
                 preference,
-                retries,
-                first,
+                count,
+                backoff,
                 waitAtMost,
                 attemptsAtMost,
                 rests,
@@ -100,25 +96,37 @@ public record Policy(
                 mayContinue);
     }
 
-    public Policy waitAtMost(Duration longest) {
+    public Policy backoff(Duration initial) {
         return new Policy(
                 preference,
                 retries,
-                backoff,
-                longest,
+                initial,
+                waitAtMost,
                 attemptsAtMost,
                 rests,
                 mayTrain,
                 mayContinue);
     }
 
-    /** The caller lets providers be asked that train on what they are sent, or may. */
+    public Policy waitAtMost(Duration maxWait) {
+        return new Policy(
+                preference,
+                retries,
+                backoff,
+                maxWait,
+                attemptsAtMost,
+                rests,
+                mayTrain,
+                mayContinue);
+    }
+
+    /** Returns a copy that allows providers that train, or may train, on request data. */
     public Policy allowTraining() {
         return new Policy(
                 preference, retries, backoff, waitAtMost, attemptsAtMost, rests, true, mayContinue);
     }
 
-    /** The caller lets another provider go on with an answer of which a part was delivered. */
+    /** Returns a copy that lets another provider continue a partially delivered response. */
     public Policy allowContinuing() {
         return new Policy(
                 preference, retries, backoff, waitAtMost, attemptsAtMost, rests, mayTrain, true);

@@ -15,34 +15,41 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 
 /**
- * Decides who is asked next.
+ * Selects the provider for a request's next attempt.
  *
- * <p>Goals, in this order: never break the caller's privacy or a stated limit; never ask what
- * cannot be answered; answer soon; answer by whom the caller prefers.
+ * <p>Goals, in priority order: never violate the caller's privacy or a stated limit; never send a
+ * request that the provider cannot serve; respond quickly; honor the caller's preference.
  *
  * <ol>
- *   <li>The caller's own mistakes end it; so does a half-delivered answer without his consent.
- *   <li>A blip is tried again at the same provider, a little later.
- *   <li>Otherwise the first in preference that is able, allowed and rested is asked.
- *   <li>If all of these rest, those that rest only because this client thinks they should are asked
- *       after all; for those that stated a time, the request waits as long as it may.
+ *   <li>A caller error ends the request; so does a partially delivered response, unless the policy
+ *       allows continuation.
+ *   <li>A network error or overload is retried with the same provider after a short backoff.
+ *   <li>Otherwise the most preferred provider that is capable, allowed and not in cooldown is used.
+ *   <li>If all of those are in cooldown, one whose cooldown the client chose is tried anyway. A
+ *       delay that the provider stated is waited out, within the policy's waiting limit.
  * </ol>
  */
 public final class Router {
-    /** Rested later than all others. */
-    private static final long LAST = SlidingWindow.NEVER - 1;
+    /** A soft cooldown end that sorts a candidate after all others. */
+    private static final long LOWEST_PRIORITY = SlidingWindow.NEVER - 1;
 
     private Router() {}
 
-    /** Whether a candidate may be asked, and when. */
+    /**
+     * Whether and when a candidate may be tried. A soft cooldown is ignored if no other candidate
+     * is ready.
+     */
     private record Availability(
-            Candidate candidate, long atMillis, long softUntilMillis, String reason) {
+            Candidate candidate,
+            long availableAtMillis,
+            long softCooldownUntilMillis,
+            String reason) {
         boolean isNever() {
-            return atMillis == SlidingWindow.NEVER;
+            return availableAtMillis == SlidingWindow.NEVER;
         }
     }
 
-    /** The providers that know the model requested, in the caller's order. */
+    /** Returns the providers that have the requested model, in configuration order. */
     public static List<Candidate> candidates(
             Need need, List<coop.sahkar.client.provider.Profile> profiles) {
         List<Candidate> found = new ArrayList<>();
@@ -55,180 +62,201 @@ public final class Router {
         return found;
     }
 
-    /** What to do now. */
+    /** Decides the request's next step. */
     public static Step next(
             Need need,
             List<Candidate> candidates,
             Standings standings,
-            Course course,
+            Course history,
             Policy policy,
             long nowMillis) {
-        List<Availability> verdicts =
+        List<Availability> availabilities =
                 candidates.stream()
-                        .map(c -> judge(c, need, standings, course, policy, nowMillis))
+                        .map(c -> evaluate(c, need, standings, history, policy, nowMillis))
                         .toList();
-        if (isOver(course, policy)) {
-            return giveUp(verdicts, nowMillis);
+        if (mustGiveUp(history, policy)) {
+            return giveUp(availabilities, nowMillis);
         }
-        Optional<Availability> blip = blip(verdicts, course, policy, nowMillis);
-        if (blip.isPresent()) {
-            return askOrWait(blip.get(), nowMillis);
+        Optional<Availability> quickRetry = quickRetry(availabilities, history, policy, nowMillis);
+        if (quickRetry.isPresent()) {
+            return askOrWait(quickRetry.get(), nowMillis);
         }
-        Comparator<Availability> preferred = preferred(need, standings, policy);
-        Optional<Availability> rested =
-                verdicts.stream()
-                        .filter(v -> Math.max(v.atMillis, v.softUntilMillis) <= nowMillis)
+        Comparator<Availability> preferred = preferenceOrder(need, standings, policy);
+        Optional<Availability> ready =
+                availabilities.stream()
+                        .filter(v ->
+                                Math.max(v.availableAtMillis, v.softCooldownUntilMillis)
+                                        <= nowMillis)
                         .min(preferred);
-        if (rested.isPresent()) {
-            return new Step.Ask(rested.get().candidate);
+        if (ready.isPresent()) {
+            return new Step.Ask(ready.get().candidate);
         }
-        // Of those that never said how long they rest, the one that will be rested first.
-        return verdicts.stream()
+        // No candidate is ready: take the first one available, then the one whose soft cooldown
+        // ends first.
+        return availabilities.stream()
                 .filter(v -> !v.isNever())
                 .min(
-                        Comparator.<Availability>comparingLong(v -> Math.max(v.atMillis, nowMillis))
-                                .thenComparingLong(Availability::softUntilMillis)
+                        Comparator.<Availability>comparingLong(
+                                        v -> Math.max(v.availableAtMillis, nowMillis))
+                                .thenComparingLong(Availability::softCooldownUntilMillis)
                                 .thenComparing(preferred))
-                .filter(v -> v.atMillis - nowMillis <= waitLeft(course, policy))
+                .filter(v -> v.availableAtMillis - nowMillis <= waitBudgetMillis(history, policy))
                 .map(v -> askOrWait(v, nowMillis))
-                .orElseGet(() -> giveUp(verdicts, nowMillis));
+                .orElseGet(() -> giveUp(availabilities, nowMillis));
     }
 
-    private static Step askOrWait(Availability verdict, long nowMillis) {
-        return verdict.atMillis <= nowMillis
-                ? new Step.Ask(verdict.candidate)
-                : new Step.Wait(verdict.atMillis - nowMillis);
+    private static Step askOrWait(Availability availability, long nowMillis) {
+        return availability.availableAtMillis <= nowMillis
+                ? new Step.Ask(availability.candidate)
+                : new Step.Wait(availability.availableAtMillis - nowMillis);
     }
 
-    private static long waitLeft(Course course, Policy policy) {
-        return policy.waitAtMost().toMillis() - course.waitedMillis();
+    private static long waitBudgetMillis(Course history, Policy policy) {
+        return policy.waitAtMost().toMillis() - history.waitedMillis();
     }
 
-    private static boolean isOver(Course course, Policy policy) {
-        return course.missed().size() >= policy.attemptsAtMost()
-                || course.last().filter(m -> m.failure().isFinal()).isPresent()
-                || (course.delivered() && !policy.mayContinue());
+    private static boolean mustGiveUp(Course history, Policy policy) {
+        return history.missed().size() >= policy.attemptsAtMost()
+                || history.last().filter(m -> m.failure().isFinal()).isPresent()
+                || (history.delivered() && !policy.mayContinue());
     }
 
-    private static Optional<Availability> blip(
-            List<Availability> verdicts, Course course, Policy policy, long nowMillis) {
-        return course.last()
-                .filter(m -> m.failure().kind().isBlip() && !course.delivered())
+    private static Optional<Availability> quickRetry(
+            List<Availability> availabilities, Course history, Policy policy, long nowMillis) {
+        return history.last()
+                .filter(m -> m.failure().kind().isBlip() && !history.delivered())
                 .flatMap(m ->
-                        verdicts.stream()
+                        availabilities.stream()
                                 .filter(v -> v.candidate.equals(m.candidate()) && !v.isNever())
                                 .findFirst())
-                .filter(v -> v.atMillis - nowMillis <= longestBackoff(policy))
-                .filter(v -> v.atMillis - nowMillis <= waitLeft(course, policy));
+                .filter(v -> v.availableAtMillis - nowMillis <= maxBackoffMillis(policy))
+                .filter(v -> v.availableAtMillis - nowMillis <= waitBudgetMillis(history, policy));
     }
 
-    /** A provider that wants a longer rest than any backoff is no blip. */
-    private static long longestBackoff(Policy policy) {
+    /** A provider that asks for a longer delay than this gets no quick retry. */
+    private static long maxBackoffMillis(Policy policy) {
         return (policy.backoff().toMillis() * 3) << Math.min(policy.retries(), 6);
     }
 
-    private static Step giveUp(List<Availability> verdicts, long nowMillis) {
+    private static Step giveUp(List<Availability> availabilities, long nowMillis) {
         return new Step.GiveUp(
-                verdicts.stream()
+                availabilities.stream()
                         .map(v ->
                                 new Skipped(
                                         v.candidate,
                                         v.reason,
                                         v.isNever()
                                                 ? Long.MAX_VALUE
-                                                : Math.max(0, v.atMillis - nowMillis)))
+                                                : Math.max(0, v.availableAtMillis - nowMillis)))
                         .toList());
     }
 
-    private static Availability judge(
+    private static Availability evaluate(
             Candidate candidate,
             Need need,
             Standings standings,
-            Course course,
+            Course history,
             Policy policy,
             long nowMillis) {
-        String unable = unable(candidate, need, course, policy);
-        if (!unable.isEmpty()) {
-            return new Availability(candidate, SlidingWindow.NEVER, 0, unable);
+        String ineligible = ineligibleReason(candidate, need, history, policy);
+        if (!ineligible.isEmpty()) {
+            return new Availability(candidate, SlidingWindow.NEVER, 0, ineligible);
         }
-        long room = room(candidate, need, standings, nowMillis);
-        if (room == SlidingWindow.NEVER) {
-            return new Availability(candidate, room, 0, "allows less than this request needs");
+        long withinLimitsMillis = withinLimitsAt(candidate, need, standings, nowMillis);
+        if (withinLimitsMillis == SlidingWindow.NEVER) {
+            return new Availability(
+                    candidate, withinLimitsMillis, 0, "allows less than this request needs");
         }
-        String reason = room > nowMillis ? "is at the limit that was set for it" : "";
+        String reason = withinLimitsMillis > nowMillis ? "is at the limit that was set for it" : "";
         Standing standing = standings.of(candidate.pair());
-        Optional<Miss> missed = course.last(candidate.pair());
-        if (missed.isPresent()) {
-            long stated = standing.stated() && policy.rests() ? standing.restUntilMillis() : 0;
-            long again = Math.max(stated, missed.get().againAtMillis());
-            return new Availability(candidate, Math.max(room, again), 0, "failed before");
+        Optional<Miss> lastFailure = history.last(candidate.pair());
+        if (lastFailure.isPresent()) {
+            long statedUntilMillis =
+                    standing.statedByProvider() && policy.rests()
+                            ? standing.cooldownUntilMillis()
+                            : 0;
+            long retryAtMillis = Math.max(statedUntilMillis, lastFailure.get().againAtMillis());
+            return new Availability(
+                    candidate, Math.max(withinLimitsMillis, retryAtMillis), 0, "failed before");
         }
-        if (course.contextTooShort() > 0 && candidate.offer().contextTokens() == 0) {
-            // It may be long enough; those that are known to be go first.
-            return new Availability(candidate, room, LAST, reason);
+        if (history.longestExceededContext() > 0 && candidate.offer().contextTokens() == 0) {
+            // Its unknown context length may suffice, but candidates known to be long enough go
+            // first.
+            return new Availability(candidate, withinLimitsMillis, LOWEST_PRIORITY, reason);
         }
-        if (!policy.rests() || standing.restUntilMillis() <= nowMillis) {
-            return new Availability(candidate, room, 0, reason);
+        if (!policy.rests() || standing.cooldownUntilMillis() <= nowMillis) {
+            return new Availability(candidate, withinLimitsMillis, 0, reason);
         }
-        FailureKind why = standing.why();
-        String rests = "rests after " + (why == null ? "a failure" : words(why));
-        return standing.stated()
-                ? new Availability(candidate, Math.max(room, standing.restUntilMillis()), 0, rests)
-                : new Availability(candidate, room, standing.restUntilMillis(), rests);
+        FailureKind cooldownCause = standing.cooldownCause();
+        String cooldownReason =
+                "rests after " + (cooldownCause == null ? "a failure" : label(cooldownCause));
+        return standing.statedByProvider()
+                ? new Availability(
+                        candidate,
+                        Math.max(withinLimitsMillis, standing.cooldownUntilMillis()),
+                        0,
+                        cooldownReason)
+                : new Availability(
+                        candidate,
+                        withinLimitsMillis,
+                        standing.cooldownUntilMillis(),
+                        cooldownReason);
     }
 
-    private static long room(Candidate candidate, Need need, Standings standings, long nowMillis) {
-        long money =
+    private static long withinLimitsAt(
+            Candidate candidate, Need need, Standings standings, long nowMillis) {
+        long cost =
                 candidate
                         .offer()
                         .price()
                         .microDollars(need.promptTokens(), need.likelyAnswerTokens());
         return standings
                 .meter(candidate.profile().name())
-                .roomAt(candidate.profile().allowance(), need.likelyTokens(), money, nowMillis);
+                .availableAt(candidate.profile().allowance(), need.likelyTokens(), cost, nowMillis);
     }
 
-    /** Why this candidate cannot answer this request at all; empty when it can. */
-    private static String unable(Candidate candidate, Need need, Course course, Policy policy) {
+    /** Returns why the candidate cannot serve this request at all; empty if it can. */
+    private static String ineligibleReason(
+            Candidate candidate, Need need, Course history, Policy policy) {
         Offer offer = candidate.offer();
         if (candidate.profile().dataUse() != DataUse.NO_TRAINING && !policy.mayTrain()) {
             return "may train on what it is sent, which the caller has not allowed";
         }
-        SortedSet<Feature> lacking = new TreeSet<>(need.features());
-        lacking.removeAll(offer.features());
-        if (!lacking.isEmpty()) {
-            return "does not offer " + words(lacking.first());
+        SortedSet<Feature> missingFeatures = new TreeSet<>(need.features());
+        missingFeatures.removeAll(offer.features());
+        if (!missingFeatures.isEmpty()) {
+            return "does not offer " + label(missingFeatures.first());
         }
-        SortedSet<String> unknown = new TreeSet<>(need.parameters());
-        unknown.removeAll(candidate.profile().parameters());
-        if (!unknown.isEmpty()) {
-            return "does not take " + String.join(", ", unknown);
+        SortedSet<String> unsupported = new TreeSet<>(need.parameters());
+        unsupported.removeAll(candidate.profile().parameters());
+        if (!unsupported.isEmpty()) {
+            return "does not take " + String.join(", ", unsupported);
         }
         int context = offer.contextTokens();
-        if (context > 0 && need.surelyTokens() > context) {
+        if (context > 0 && need.minContextTokens() > context) {
             return "has a context of %s tokens, too short for this".formatted(context);
         }
-        if (context > 0 && context <= course.contextTooShort()) {
+        if (context > 0 && context <= history.longestExceededContext()) {
             return "has no longer context than the one that was too short";
         }
-        return unableAgain(candidate, need, course, policy);
+        return noRetryReason(candidate, need, history, policy);
     }
 
-    private static String unableAgain(
-            Candidate candidate, Need need, Course course, Policy policy) {
-        Optional<Miss> missed = course.last(candidate.pair());
-        if (missed.isPresent()
-                && (!missed.get().failure().again()
-                        || course.times(candidate.pair()) > policy.retries())) {
+    private static String noRetryReason(
+            Candidate candidate, Need need, Course history, Policy policy) {
+        Optional<Miss> lastFailure = history.last(candidate.pair());
+        if (lastFailure.isPresent()
+                && (!lastFailure.get().failure().again()
+                        || history.failureCount(candidate.pair()) > policy.retries())) {
             return "failed";
         }
-        boolean continues =
+        boolean canContinue =
                 need.features().contains(Feature.PROMPT)
                         || candidate.offer().features().contains(Feature.CONTINUATION);
-        return course.delivered() && !continues ? "cannot go on with a begun answer" : "";
+        return history.delivered() && !canContinue ? "cannot go on with a begun answer" : "";
     }
 
-    private static Comparator<Availability> preferred(
+    private static Comparator<Availability> preferenceOrder(
             Need need, Standings standings, Policy policy) {
         Comparator<Availability> first =
                 switch (policy.preference()) {
@@ -248,7 +276,7 @@ public final class Router {
         return first.thenComparingInt(v -> v.candidate.index());
     }
 
-    private static String words(Enum<?> name) {
+    private static String label(Enum<?> name) {
         return name.name().toLowerCase(Locale.ROOT).replace('_', ' ');
     }
 }

@@ -4,27 +4,21 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * What was spent lately, in buckets of time. A bucket counts until its youngest entry is out of the
- * window, so no stretch of that length ever sees more than the limit.
+ * An immutable, bucketed sliding-window counter. A bucket counts until its newest possible entry
+ * has left the window, so no interval of the window's length ever exceeds the limit.
  *
- * @param spanMillis length of the window
- * @param bucketMillis length of a bucket
- * @param entries oldest first; at most span / bucket + 2
+ * @param windowMillis the length of the window
+ * @param bucketMillis the length of a bucket
+ * @param buckets oldest first; at most spanMillis / bucketMillis + 2
  */
-record SlidingWindow(long spanMillis, long bucketMillis, List<Bucket> entries) {
-    /** Later than any time. */
+record SlidingWindow(long windowMillis, long bucketMillis, List<Bucket> buckets) {
     static final long NEVER = Long.MAX_VALUE;
 
-    /**
-     * A bucket.
-     *
-     * @param startMillis when it begins
-     * @param amount spent in it
-     */
+    /** The amount used in the bucket that starts at {@code startMillis}. */
     record Bucket(long startMillis, long amount) {}
 
     SlidingWindow {
-        entries = List.copyOf(entries);
+        buckets = List.copyOf(buckets);
     }
 
     static SlidingWindow minute() {
@@ -35,38 +29,38 @@ record SlidingWindow(long spanMillis, long bucketMillis, List<Bucket> entries) {
         return new SlidingWindow(24 * 3_600_000L, 600_000, List.of());
     }
 
-    /** With more spent. */
+    /** Returns a copy with the amount added and expired buckets dropped. */
     SlidingWindow plus(long amount, long nowMillis) {
         if (amount == 0) {
             return this;
         }
         long start = Math.floorDiv(nowMillis, bucketMillis) * bucketMillis;
-        List<Bucket> kept = new ArrayList<>(entries.size() + 1);
+        List<Bucket> kept = new ArrayList<>(buckets.size() + 1);
         long added = amount;
-        for (Bucket entry : entries) {
-            if (entry.startMillis == start) {
-                added += entry.amount;
-            } else if (endOf(entry) > nowMillis) {
-                kept.add(entry);
+        for (Bucket bucket : buckets) {
+            if (bucket.startMillis == start) {
+                added += bucket.amount;
+            } else if (expiryOf(bucket) > nowMillis) {
+                kept.add(bucket);
             }
         }
         kept.add(new Bucket(start, added));
-        return new SlidingWindow(spanMillis, bucketMillis, kept);
+        return new SlidingWindow(windowMillis, bucketMillis, kept);
     }
 
     /**
-     * Puts an estimate right. What was too much is given back where it was taken, so that it does
-     * not outlive what it corrects; what was too little is spent now.
+     * Corrects an estimate. A refund goes to the bucket of the original reservation, so that both
+     * expire together; an additional amount is charged now.
      */
-    SlidingWindow corrected(long amount, long takenMillis, long nowMillis) {
+    SlidingWindow corrected(long amount, long reservedAtMillis, long nowMillis) {
         if (amount >= 0) {
             return plus(amount, nowMillis);
         }
-        long start = Math.floorDiv(takenMillis, bucketMillis) * bucketMillis;
+        long start = Math.floorDiv(reservedAtMillis, bucketMillis) * bucketMillis;
         return new SlidingWindow(
-                spanMillis,
+                windowMillis,
                 bucketMillis,
-                entries.stream()
+                buckets.stream()
                         .map(e ->
                                 e.startMillis == start
                                         ? new Bucket(start, Math.max(0, e.amount + amount))
@@ -74,39 +68,42 @@ record SlidingWindow(long spanMillis, long bucketMillis, List<Bucket> entries) {
                         .toList());
     }
 
-    /** What counts at a time. */
-    long spent(long nowMillis) {
-        return entries.stream().filter(e -> endOf(e) > nowMillis).mapToLong(Bucket::amount).sum();
+    /** Returns the amount within the window at the given time. */
+    long total(long nowMillis) {
+        return buckets.stream()
+                .filter(e -> expiryOf(e) > nowMillis)
+                .mapToLong(Bucket::amount)
+                .sum();
     }
 
     /**
-     * When so much more fits under a limit.
+     * Returns the earliest time at which an additional amount fits under a limit.
      *
-     * @param limit 0: none
-     * @return the time, now or later; {@link #NEVER} if it is more than the limit by itself
+     * @param limit 0 for unlimited
+     * @return now or later; {@link #NEVER} if the amount alone exceeds the limit
      */
-    long roomAt(long limit, long amount, long nowMillis) {
+    long availableAt(long limit, long amount, long nowMillis) {
         if (limit == 0) {
             return nowMillis;
         }
         if (amount > limit) {
             return NEVER;
         }
-        long over = spent(nowMillis) + amount - limit;
+        long excess = total(nowMillis) + amount - limit;
         long at = nowMillis;
-        for (Bucket entry : entries) {
-            if (over <= 0) {
+        for (Bucket bucket : buckets) {
+            if (excess <= 0) {
                 break;
             }
-            if (endOf(entry) > nowMillis) {
-                over -= entry.amount;
-                at = endOf(entry);
+            if (expiryOf(bucket) > nowMillis) {
+                excess -= bucket.amount;
+                at = expiryOf(bucket);
             }
         }
         return at;
     }
 
-    private long endOf(Bucket entry) {
-        return entry.startMillis + bucketMillis + spanMillis;
+    private long expiryOf(Bucket bucket) {
+        return bucket.startMillis + bucketMillis + windowMillis;
     }
 }

@@ -4,65 +4,70 @@ import coop.sahkar.client.provider.FailureKind;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How one (provider, model) pair did lately.
+ * The recent health of one (provider, model) pair.
  *
- * @param restUntilMillis it is left alone until then
- * @param stated whether the provider itself said so; otherwise it is asked before giving up
- * @param why it rests
- * @param failures in a row
- * @param firstTextMillis usual time to the first text, recent answers counting more; 0: none yet
+ * @param cooldownUntilMillis when its cooldown ends
+ * @param statedByProvider whether the provider requested the cooldown; otherwise it is still tried
+ *     as a last resort
+ * @param cooldownCause the kind of failure that caused the cooldown
+ * @param consecutiveFailures the number of consecutive failures
+ * @param firstTextMillis the exponentially weighted average time to first text; 0 without a sample
  */
 record Standing(
-        long restUntilMillis,
-        boolean stated,
-        @Nullable FailureKind why,
-        int failures,
+        long cooldownUntilMillis,
+        boolean statedByProvider,
+        @Nullable FailureKind cooldownCause,
+        int consecutiveFailures,
         double firstTextMillis) {
     static final Standing NEW = new Standing(Long.MIN_VALUE, false, null, 0, 0);
 
-    private static final double RECENT = 0.3;
-    private static final int DOUBLINGS_AT_MOST = 6;
-    private static final long BLIP_MILLIS = 1_000;
+    private static final double EWMA_WEIGHT = 0.3;
+    private static final int MAX_DOUBLINGS = 6;
+    private static final long BASE_COOLDOWN_MILLIS = 1_000;
     private static final long MINUTE_MILLIS = 60_000;
     private static final long DAY_MILLIS = 24 * 60 * MINUTE_MILLIS;
 
-    Standing failed(FailureKind kind, long statedMillis, long nowMillis) {
-        boolean says = statedMillis > 0;
-        long rest = says ? Math.min(statedMillis, DAY_MILLIS) : usualRest(kind, failures);
-        long until = Math.max(restUntilMillis, nowMillis + rest);
+    Standing afterFailure(FailureKind kind, long retryAfterMillis, long nowMillis) {
+        boolean hasRetryAfter = retryAfterMillis > 0;
+        long cooldown =
+                hasRetryAfter
+                        ? Math.min(retryAfterMillis, DAY_MILLIS)
+                        : defaultCooldownMillis(kind, consecutiveFailures);
+        long until = Math.max(cooldownUntilMillis, nowMillis + cooldown);
         return new Standing(
                 until,
-                says || (stated && restUntilMillis > nowMillis),
+                hasRetryAfter || (statedByProvider && cooldownUntilMillis > nowMillis),
                 kind,
-                failures + 1,
+                consecutiveFailures + 1,
                 firstTextMillis);
     }
 
-    /** The provider says that it takes nothing more for a while, though it answers. */
-    Standing exhausted(long millis, long nowMillis) {
+    /** Starts a cooldown because a successful response reported an exhausted rate limit. */
+    Standing afterExhaustion(long millis, long nowMillis) {
         return new Standing(
-                Math.max(restUntilMillis, nowMillis + Math.min(millis, DAY_MILLIS)),
+                Math.max(cooldownUntilMillis, nowMillis + Math.min(millis, DAY_MILLIS)),
                 true,
                 FailureKind.RATE,
-                failures,
+                consecutiveFailures,
                 firstTextMillis);
     }
 
-    Standing answered(long millisToText) {
-        double usual =
+    Standing afterFirstText(long latencyMillis) {
+        double average =
                 firstTextMillis == 0
-                        ? millisToText
-                        : firstTextMillis + RECENT * (millisToText - firstTextMillis);
-        return new Standing(restUntilMillis, stated, why, 0, Math.max(1, usual));
+                        ? latencyMillis
+                        : firstTextMillis + EWMA_WEIGHT * (latencyMillis - firstTextMillis);
+        return new Standing(
+                cooldownUntilMillis, statedByProvider, cooldownCause, 0, Math.max(1, average));
     }
 
-    private static long usualRest(FailureKind kind, int failuresBefore) {
+    private static long defaultCooldownMillis(FailureKind kind, int failuresBefore) {
         return switch (kind) {
             case AUTH, NOT_FOUND -> 10 * MINUTE_MILLIS;
             case QUOTA -> 60 * MINUTE_MILLIS;
-            case RATE -> 10 * BLIP_MILLIS;
+            case RATE -> 10 * BASE_COOLDOWN_MILLIS;
             case OVERLOAD, TIMEOUT, NETWORK, MID_STREAM, BROKEN ->
-                    BLIP_MILLIS << Math.min(failuresBefore, DOUBLINGS_AT_MOST);
+                    BASE_COOLDOWN_MILLIS << Math.min(failuresBefore, MAX_DOUBLINGS);
             case BAD_REQUEST, CONTEXT, CANCELLED, DEADLINE -> 0;
         };
     }

@@ -8,20 +8,22 @@ import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 
 /**
- * All that a client remembers of its providers. Losing it costs a few requests in vain.
+ * An immutable snapshot of a client's provider health and usage. Losing it only costs a few failed
+ * requests.
  *
- * @param pairs how each (provider, model) did
- * @param meters what was used of each provider
+ * @param pairs the health of each (provider, model) pair
+ * @param meters the usage of each provider
  */
 public record Standings(
         SortedMap<Candidate.Pair, Standing> pairs, SortedMap<String, Meter> meters) {
-    /** Nobody was asked yet. */
+    /** The state before any request. */
     public static final Standings NONE = new Standings(new TreeMap<>(), new TreeMap<>());
 
     /**
-     * Names of models come from callers; the pairs rested longest ago are forgotten beyond this.
+     * Model names come from callers, so the map is bounded; the pair whose cooldown ended first is
+     * evicted.
      */
-    private static final int PAIRS_AT_MOST = 1024;
+    private static final int MAX_PAIRS = 1024;
 
     public Standings {
         pairs = Collections.unmodifiableSortedMap(pairs);
@@ -36,67 +38,68 @@ public record Standings(
         return meters.getOrDefault(provider, Meter.NEW);
     }
 
-    /** A request was sent to a candidate. */
+    /** Records that a request was sent, and reserves its estimated usage. */
     public Standings begun(Candidate candidate, Need need, long nowMillis) {
-        long money =
+        long cost =
                 candidate
                         .offer()
                         .price()
                         .microDollars(need.promptTokens(), need.likelyAnswerTokens());
         return withMeter(
                 candidate.profile().name(),
-                meter -> meter.begun(need.likelyTokens(), money, nowMillis));
+                meter -> meter.reserve(need.likelyTokens(), cost, nowMillis));
     }
 
     /**
-     * It ended, in whatever way.
+     * Records the end of a request, whatever the outcome, and corrects the reserved usage.
      *
-     * @param promptTokens used, as far as is known
-     * @param answerTokens used, as far as is known
-     * @param begunMillis when it was sent
+     * @param promptTokens the prompt tokens used, as far as known
+     * @param completionTokens the completion tokens used, as far as known
+     * @param startMillis when the request was sent
      */
     public Standings ended(
             Candidate candidate,
             Need need,
             long promptTokens,
-            long answerTokens,
-            long begunMillis,
+            long completionTokens,
+            long startMillis,
             long nowMillis) {
         var price = candidate.offer().price();
-        long money =
-                price.microDollars(promptTokens, answerTokens)
+        long cost =
+                price.microDollars(promptTokens, completionTokens)
                         - price.microDollars(need.promptTokens(), need.likelyAnswerTokens());
-        long tokens = promptTokens + answerTokens - need.likelyTokens();
+        long tokens = promptTokens + completionTokens - need.likelyTokens();
         return withMeter(
                 candidate.profile().name(),
-                meter -> meter.ended(tokens, money, begunMillis, nowMillis));
+                meter -> meter.settle(tokens, cost, startMillis, nowMillis));
     }
 
-    /** The first text came. */
-    public Standings answered(Candidate.Pair pair, long millisToText) {
-        return withPair(pair, standing -> standing.answered(millisToText));
+    /** Records the time to first text. */
+    public Standings answered(Candidate.Pair pair, long latencyMillis) {
+        return withPair(pair, standing -> standing.afterFirstText(latencyMillis));
     }
 
-    /** It failed. */
+    /** Records a failure and starts a cooldown. */
     public Standings failed(Candidate.Pair pair, Failure failure, long nowMillis) {
-        long stated = failure.retryAfter().map(Duration::toMillis).orElse(0L);
-        return withPair(pair, s -> s.failed(failure.kind(), stated, nowMillis));
+        long retryAfterMillis = failure.retryAfter().map(Duration::toMillis).orElse(0L);
+        return withPair(pair, s -> s.afterFailure(failure.kind(), retryAfterMillis, nowMillis));
     }
 
-    /** It takes nothing more for a while. */
-    public Standings exhausted(Candidate.Pair pair, Duration rest, long nowMillis) {
-        return withPair(pair, standing -> standing.exhausted(rest.toMillis(), nowMillis));
+    /** Records that the provider's rate limit is exhausted for the given duration. */
+    public Standings exhausted(Candidate.Pair pair, Duration cooldown, long nowMillis) {
+        return withPair(pair, standing -> standing.afterExhaustion(cooldown.toMillis(), nowMillis));
     }
 
     private Standings withPair(Candidate.Pair pair, UnaryOperator<Standing> change) {
         TreeMap<Candidate.Pair, Standing> changed = new TreeMap<>(pairs);
         changed.put(pair, change.apply(of(pair)));
-        if (changed.size() > PAIRS_AT_MOST) {
+        if (changed.size() > MAX_PAIRS) {
             changed.entrySet().stream()
                     .filter(entry -> !entry.getKey().equals(pair))
                     .min((a, b) ->
                             Long.compare(
-                                    a.getValue().restUntilMillis(), b.getValue().restUntilMillis()))
+                                    a.getValue().cooldownUntilMillis(),
+                                    b.getValue().cooldownUntilMillis()))
                     .ifPresent(oldest -> changed.remove(oldest.getKey()));
         }
         return new Standings(changed, meters);

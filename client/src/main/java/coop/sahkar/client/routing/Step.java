@@ -2,18 +2,18 @@ package coop.sahkar.client.routing;
 
 import java.util.List;
 
-/** What to do next for a request. */
+/** The router's decision for a request. */
 public sealed interface Step {
-    /** Ask this one now. */
+    /** Send the request to this candidate now. */
     record Ask(Candidate candidate) implements Step {}
 
-    /** Nobody can be asked yet: wait and decide again. */
+    /** No candidate is available yet: wait, then decide again. */
     record Wait(long millis) implements Step {}
 
     /**
-     * There is nobody to ask, or no use in asking.
+     * No candidate is left, or another attempt is pointless.
      *
-     * @param skipped who was not asked, and why
+     * @param skipped the candidates that are not tried, with reasons
      */
     record GiveUp(List<Skipped> skipped) implements Step {
         public GiveUp {
@@ -22,11 +22,12 @@ public sealed interface Step {
     }
 
     /**
-     * A candidate that is not asked.
+     * A candidate that is not tried.
      *
-     * @param candidate which
-     * @param reason continues a sentence that begins with the provider's name
-     * @param readyInMillis when it may be asked; {@link Long#MAX_VALUE}: never, for this request
+     * @param candidate the provider and model
+     * @param reason a phrase to follow the provider's name, such as "does not support tools"
+     * @param readyInMillis the time until it is available; {@link Long#MAX_VALUE} if never for this
+     *     request
      */
     record Skipped(Candidate candidate, String reason, long readyInMillis) {}
 }

@@ -5,23 +5,23 @@ import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.InferenceRequest.Input;
 
 /**
- * Guesses how many tokens a text has where no tokenizer is at hand. Letters of alphabets go about
- * four to a token, other scripts about one; the guess is meant to be within a third for prose.
+ * Estimates token counts without a tokenizer: about four characters per token for alphabetic
+ * scripts and one for other scripts. For prose the error should be within a third.
  */
 public final class TokenEstimate {
     private static final int LETTERS_PER_TOKEN = 4;
 
-    /** What a chat template adds to each message. */
+    /** The chat template's overhead per message. */
     private static final int MESSAGE_TOKENS = 4;
 
-    /** What vision models make of an image of ordinary size. */
+    /** The typical cost of an ordinary-sized image in vision models. */
     private static final int IMAGE_TOKENS = 768;
 
     private static final int FIRST_DENSE_SCRIPT = 0x0900;
 
     private TokenEstimate() {}
 
-    /** Tokens of a text; 0 for none. */
+    /** Estimates the tokens of a text; 0 if it is empty. */
     public static int of(String text) {
         int dense = 0;
         for (int i = 0; i < text.length(); i++) {
@@ -32,11 +32,11 @@ public final class TokenEstimate {
         return dense + (text.length() - dense + LETTERS_PER_TOKEN - 1) / LETTERS_PER_TOKEN;
     }
 
-    /** Tokens of a request's prompt, with its tools and images. */
+    /** Estimates the prompt tokens of a request, including tools and images. */
     public static int of(InferenceRequest request) {
         int tokens =
-                request.input() instanceof Input.Conversation said
-                        ? said.messages().stream().mapToInt(TokenEstimate::of).sum()
+                request.input() instanceof Input.Conversation conversation
+                        ? conversation.messages().stream().mapToInt(TokenEstimate::of).sum()
                         : of(((Input.Prompt) request.input()).text());
         return tokens
                 + request.tools().stream()

@@ -1,6 +1,6 @@
 /**
- * Who is asked next: {@link coop.sahkar.client.routing.Router} decides from immutable values, with
- * time and chance as arguments. No thread, no socket, no clock.
+ * Provider selection. {@link coop.sahkar.client.routing.Router} is a pure function of immutable
+ * values; time and randomness are arguments. This package has no threads, sockets or clocks.
  */
 @NullMarked
 package coop.sahkar.client.routing;

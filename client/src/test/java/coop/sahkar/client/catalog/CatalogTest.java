@@ -57,7 +57,7 @@ class CatalogTest {
     @Test
     void aFactWithoutASourceIsNone() {
         assertThatThrownBy(() ->
-                        Catalog.read(
+                        Catalog.parse(
                                 "{\"providers\":[{\"name\":\"x\",\"title\":\"t\",\"key\":\"K\",\"baseUrl\":{\"value\":\"v\"}}]}"))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("source");

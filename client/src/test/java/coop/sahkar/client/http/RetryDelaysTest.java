@@ -76,11 +76,11 @@ class RetryDelaysTest {
     @ParameterizedTest
     @CsvSource({"1h2m3s, PT1H2M3S", "120ms, PT0.12S", "7.66s, PT7.66S"})
     void durationsAsLimitsHaveThem(String text, Duration expected) {
-        assertThat(RetryDelays.moment(text, NOW)).contains(expected);
+        assertThat(RetryDelays.parseReset(text, NOW)).contains(expected);
     }
 
     private static Optional<Duration> refusal(Map<String, String> headers, String body) {
-        return RetryDelays.ofRefusal(
+        return RetryDelays.fromError(
                 name -> Optional.ofNullable(headers.get(name)),
                 Json.parse(body).orElseThrow(),
                 NOW);

@@ -7,15 +7,16 @@ import java.util.Optional;
 import java.util.function.Supplier;
 
 /**
- * Everything at the door of a pool.
+ * Bundles a pool's authentication, rate limiting and account administration.
  *
- * @param doorkeeper tells whose a request is
- * @param allowances what accounts may use now
- * @param desk makes keys and changes the policy
- * @param used what the limits remember; empty where another coordinator leads and knows
+ * @param authenticator identifies the caller of a request
+ * @param allowances enforces the accounts' rate limits
+ * @param accounts creates keys and changes the policy
+ * @param usage the usage that the rate limits have counted; empty unless this coordinator is the
+ *     leader
  */
 public record AccessControl(
-        ApiKeyAuthenticator doorkeeper,
+        ApiKeyAuthenticator authenticator,
         AccountLimiter allowances,
-        AccountService desk,
-        Supplier<Optional<List<UsageSnapshot>>> used) {}
+        AccountService accounts,
+        Supplier<Optional<List<UsageSnapshot>>> usage) {}

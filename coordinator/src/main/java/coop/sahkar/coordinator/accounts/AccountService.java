@@ -29,61 +29,57 @@ import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
 /**
- * Makes and ends keys, changes the policy, gives notice of models that go and says which guess for
- * others, for those who may. Waits for the log, so never call it from an event loop.
+ * Authorizes and executes administrative requests: creating and revoking API keys, changing the
+ * policy, scheduling model withdrawals and setting draft models. Blocks on the replicated log, so
+ * never call it from an event loop.
  *
- * <p>Its methods throw {@link RefusedException} for what the caller may not or cannot have, and
- * {@link coop.sahkar.coordinator.state.LogUnavailableException} while the log cannot be written.
+ * <p>Methods throw {@link RefusedException} for forbidden or invalid requests, and {@link
+ * coop.sahkar.coordinator.state.LogUnavailableException} while the log cannot be written.
  */
 public final class AccountService extends AdminServiceBase {
-    private static final long MOST_NOTICE_MILLIS = 10L * 365 * 24 * 60 * 60 * 1_000;
+    private static final long MAX_NOTICE_MILLIS = 10L * 365 * 24 * 60 * 60 * 1_000;
 
     private final AssemblyService assembly;
 
-    /** What stands against something. */
+    /** The reason for a refusal. */
     public enum Reason {
-        /** Somebody else could have had it. */
+        /** The caller lacks permission. */
         FORBIDDEN,
-        /** It cannot be had. */
-        WRONG,
-        /** Things stand otherwise than was expected. */
-        OVERTAKEN
+        /** The request is invalid. */
+        INVALID,
+        /** A conflict: the state differs from what the request expected. */
+        CONFLICT
     }
 
-    /** Why something was not done. */
+    /** Thrown when a request is refused. */
     public static final class RefusedException extends RuntimeException {
         private static final long serialVersionUID = 1;
 
-        private final Reason why;
+        private final Reason reason;
 
-        RefusedException(Reason why, String sentence) {
-            super(sentence);
-            this.why = why;
+        RefusedException(Reason reason, String message) {
+            super(message);
+            this.reason = reason;
         }
 
-        /** What stands against it. */
-        public Reason why() {
-            return why;
+        public Reason reason() {
+            return reason;
         }
     }
 
-    /**
-     * A key and whose it is.
-     *
-     * @param key what is known of it
-     */
+    /** An API key's metadata and its account. */
     public record KeyListing(ApiKey key, Account account) {}
 
     /**
-     * A new key.
+     * A newly created API key.
      *
-     * @param secret the key itself; kept nowhere
-     * @param listed what is known of it from now on
+     * @param secret the key itself, which is not stored
+     * @param listing its stored metadata
      */
-    public record CreatedKey(String secret, KeyListing listed) {
+    public record CreatedKey(String secret, KeyListing listing) {
         @Override
         public String toString() {
-            return "a key of " + listed.account().name();
+            return "a key of " + listing.account().name();
         }
     }
 
@@ -92,176 +88,196 @@ public final class AccountService extends AdminServiceBase {
         this.assembly = new AssemblyService(log, random, unixMillis);
     }
 
-    /** Where members vote, and workers are excluded. */
+    /** Returns the service for member votes and worker exclusion. */
     public AssemblyService assembly() {
         return assembly;
     }
 
     /**
-     * Makes a key.
+     * Creates an API key.
      *
-     * @param name whose; made if there is no such account; empty for the caller's own
-     * @param role what may be done with the key; empty for what the account may, or, of an own key,
-     *     what the caller may
-     * @param tier the account's tier from now on; empty to leave it
+     * @param name the account, which is created if absent; empty for the caller's own
+     * @param role the key's role; empty for the account's role or, if the caller is not an
+     *     operator, the caller's role
+     * @param tier the account's new tier; empty to leave it unchanged
      */
-    public CreatedKey create(Caller caller, String name, String role, String tier, String label) {
-        boolean own = name.isEmpty() || name.equals(caller.name());
-        if (!caller.operator() && !(own && caller.ownsKeys() && role.isEmpty() && tier.isEmpty())) {
+    public CreatedKey createKey(
+            Caller caller, String name, String role, String tier, String label) {
+        boolean isOwn = name.isEmpty() || name.equals(caller.name());
+        if (!caller.isOperator()
+                && !(isOwn && caller.canManageOwnKeys() && role.isEmpty() && tier.isEmpty())) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
                     "Only an operator makes keys for others, or changes roles and tiers; %s."
-                            .formatted(who(caller)));
+                            .formatted(describeCaller(caller)));
         }
-        if (label.length() > ApiKey.MAX_LABEL || !label.matches("\\P{Cntrl}*")) {
+        if (label.length() > ApiKey.MAX_LABEL_CHARS || !label.matches("\\P{Cntrl}*")) {
             throw new RefusedException(
-                    Reason.WRONG, "A label is at most %d characters.".formatted(ApiKey.MAX_LABEL));
+                    Reason.INVALID,
+                    "A label is at most %d characters.".formatted(ApiKey.MAX_LABEL_CHARS));
         }
-        Optional<Role> asked = role.isEmpty() ? Optional.empty() : Optional.of(role(role));
-        Account account = account(caller, name, asked, tier);
-        Role its = asked.orElse(caller.operator() ? account.role() : caller.role());
-        String secret = ApiKeyFormat.draw(random);
+        Optional<Role> requestedRole =
+                role.isEmpty() ? Optional.empty() : Optional.of(parseRole(role));
+        Account account = ensureAccount(caller, name, requestedRole, tier);
+        Role keyRole = requestedRole.orElse(caller.isOperator() ? account.role() : caller.role());
+        String secret = ApiKeyFormat.generate(random);
         ApiKey key =
                 new ApiKey(
-                        "key-" + id(),
+                        "key-" + randomId(),
                         ApiKeyFormat.hash(secret),
                         account.id(),
                         label,
                         unixMillis.getAsLong(),
                         0,
-                        ofItsOwn(its, account));
+                        keyRoleOverride(keyRole, account));
         propose(new AddKey(key));
         return new CreatedKey(secret, new KeyListing(key, account));
     }
 
     /**
-     * While older releases take part in the pool, which know roles of accounts only, a key can have
-     * no other.
+     * Older releases only have roles per account; while one is in the pool, a key's role must equal
+     * its account's.
      */
-    private Optional<Role> ofItsOwn(Role role, Account account) {
-        boolean known = log.state().cluster().level() >= FeatureLevel.KEY_ROLES;
-        if (!known && role != account.role()) {
-            require(FeatureLevel.KEY_ROLES);
+    private Optional<Role> keyRoleOverride(Role role, Account account) {
+        boolean supported = log.state().cluster().level() >= FeatureLevel.KEY_ROLES;
+        if (!supported && role != account.role()) {
+            requireFeatureLevel(FeatureLevel.KEY_ROLES);
         }
-        return known ? Optional.of(role) : Optional.empty();
+        return supported ? Optional.of(role) : Optional.empty();
     }
 
     /**
-     * The account of a name, made if there is none, in the tier that is said. What is not said
-     * stays as it is, also when somebody else changes it at this moment.
+     * Returns the named account, creating it if absent and applying the tier. Unspecified fields
+     * are preserved, even under concurrent changes.
      *
-     * @param role of a new account
+     * @param role the role of a new account
      */
-    private Account account(Caller caller, String name, Optional<Role> role, String tier) {
-        Account own = book().accounts().get(caller.account());
-        if (name.isEmpty() && own == null) {
-            throw new RefusedException(Reason.WRONG, "Say whose key it will be: --account NAME.");
+    private Account ensureAccount(Caller caller, String name, Optional<Role> role, String tier) {
+        Account callerAccount = accounts().accounts().get(caller.account());
+        if (name.isEmpty() && callerAccount == null) {
+            throw new RefusedException(Reason.INVALID, "Say whose key it will be: --account NAME.");
         }
-        String whose = name.isEmpty() && own != null ? own.name() : name;
-        boolean made = book().named(whose).isEmpty();
-        if (!tier.isEmpty() || made) {
-            Optional<Role> first = made ? role : Optional.empty();
+        String accountName = name.isEmpty() && callerAccount != null ? callerAccount.name() : name;
+        boolean isNew = accounts().findByName(accountName).isEmpty();
+        if (!tier.isEmpty() || isNew) {
+            Optional<Role> initialRole = isNew ? role : Optional.empty();
             ChangeAccount change =
-                    new ChangeAccount("acct-" + id(), whose, first, tier, unixMillis.getAsLong());
-            // Older releases know accounts as a whole only.
+                    new ChangeAccount(
+                            "acct-" + randomId(),
+                            accountName,
+                            initialRole,
+                            tier,
+                            unixMillis.getAsLong());
+            // Older releases can only replace a whole account.
             propose(
-                    knowsParts()
+                    supportsPartialUpdates()
                             ? change
-                            : new PutAccount(change.whole(book().named(change.name()))));
+                            : new PutAccount(change.applyTo(accounts().findByName(change.name()))));
         }
-        return book().named(whose)
+        return accounts()
+                .findByName(accountName)
                 .orElseThrow(() ->
-                        new RefusedException(Reason.WRONG, "There is no such account any more."));
+                        new RefusedException(Reason.INVALID, "There is no such account any more."));
     }
 
-    private boolean knowsParts() {
-        return log.state().cluster().level() >= FeatureLevel.PARTS;
+    private boolean supportsPartialUpdates() {
+        return log.state().cluster().level() >= FeatureLevel.PARTIAL_UPDATES;
     }
 
-    private static Role role(String word) {
-        return Role.named(word)
+    private static Role parseRole(String name) {
+        return Role.fromLabel(name)
                 .orElseThrow(() ->
                         new RefusedException(
-                                Reason.WRONG, "A role is operator, member or service."));
+                                Reason.INVALID, "A role is operator, member or service."));
     }
 
-    /** An operator sees all keys, others their own; by account and age. A linearizable read. */
-    public List<KeyListing> keys(Caller caller) {
-        if (!caller.operator() && !caller.ownsKeys()) {
+    /**
+     * Lists keys by account and age: all for an operator, otherwise the caller's own. A
+     * linearizable read.
+     */
+    public List<KeyListing> listKeys(Caller caller) {
+        if (!caller.isOperator() && !caller.canManageOwnKeys()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Keys are listed for those who may make them; %s.".formatted(who(caller)));
+                    "Keys are listed for those who may make them; %s."
+                            .formatted(describeCaller(caller)));
         }
-        AccountRegistry book = log.latest().accounts();
-        return book.accounts().values().stream()
-                .filter(account -> caller.operator() || account.id().equals(caller.account()))
+        AccountRegistry accounts = log.latest().accounts();
+        return accounts.accounts().values().stream()
+                .filter(account -> caller.isOperator() || account.id().equals(caller.account()))
                 .sorted(Comparator.comparing(Account::name))
                 .flatMap(account ->
-                        book.keysOf(account.id()).stream().map(key -> new KeyListing(key, account)))
+                        accounts.keysOf(account.id()).stream()
+                                .map(key -> new KeyListing(key, account)))
                 .toList();
     }
 
-    /** Ends a key: an operator any, others their own. */
+    /** Revokes a key. Operators may revoke any key, others only their own. */
     public KeyListing revoke(Caller caller, String keyId) {
-        AccountRegistry book = log.latest().accounts();
-        Optional<ApiKey> key = book.key(keyId);
-        boolean own = key.isPresent() && key.get().accountId().equals(caller.account());
-        if (!caller.operator() && !(own && caller.ownsKeys())) {
+        AccountRegistry accounts = log.latest().accounts();
+        Optional<ApiKey> key = accounts.findKey(keyId);
+        boolean isOwn = key.isPresent() && key.get().accountId().equals(caller.account());
+        if (!caller.isOperator() && !(isOwn && caller.canManageOwnKeys())) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Only an operator ends keys of others; %s.".formatted(who(caller)));
+                    "Only an operator ends keys of others; %s.".formatted(describeCaller(caller)));
         }
         propose(new RevokeKey(keyId, unixMillis.getAsLong()));
-        // Among the revoked keys of its account it may have given way to another already.
-        ApiKey ended =
-                book().key(keyId)
-                        .or(() -> key.map(one -> one.revoked(unixMillis.getAsLong())))
-                        .orElseThrow(
-                                () -> new RefusedException(Reason.WRONG, "There is no such key."));
+        // The key may already have been evicted from its account's bounded list of revoked keys.
+        ApiKey revoked =
+                accounts()
+                        .findKey(keyId)
+                        .or(() -> key.map(item -> item.revoked(unixMillis.getAsLong())))
+                        .orElseThrow(() ->
+                                new RefusedException(Reason.INVALID, "There is no such key."));
         return new KeyListing(
-                ended, Objects.requireNonNull(book().accounts().get(ended.accountId())));
+                revoked, Objects.requireNonNull(accounts().accounts().get(revoked.accountId())));
     }
 
-    /** The policy in force, as far as this coordinator knows. */
+    /** Returns the current policy from local state, which may be stale. */
     public PolicySettings policy() {
         return log.state().settings();
     }
 
-    /** The policy in force: a linearizable read. */
+    /** Returns the current policy with a linearizable read. */
     public PolicySettings latestPolicy() {
         return log.latest().settings();
     }
 
     /**
-     * Changes the policy, in order, all or nothing; settings that are not named stay as they are,
-     * also when somebody else changes them at this moment.
+     * Applies policy changes in order, atomically. Other settings are preserved, even under
+     * concurrent changes.
      *
-     * @param written values as people write them
-     * @param expected refused unless these settings stand so
+     * @param changes the new values, in user syntax
+     * @param expected preconditions: the change is refused unless these settings have these values
      */
-    public PolicySettings change(Caller caller, List<Setting> written, List<Setting> expected) {
-        mustOperate(caller, "changes the policy");
-        List<Setting> settings = plain(written);
-        settings.forEach(setting -> require(FeatureLevel.ofSetting(setting.name())));
-        if (knowsParts()) {
-            propose(new ChangePolicy(settings, plain(expected)));
+    public PolicySettings changePolicy(
+            Caller caller, List<Setting> changes, List<Setting> expected) {
+        requireOperator(caller, "changes the policy");
+        List<Setting> settings = normalize(changes);
+        settings.forEach(
+                setting -> requireFeatureLevel(FeatureLevel.requiredForSetting(setting.name())));
+        if (supportsPartialUpdates()) {
+            propose(new ChangePolicy(settings, normalize(expected)));
         } else {
-            changeWhole(settings, expected);
+            replacePolicy(settings, expected);
         }
         return policy();
     }
 
-    private static List<Setting> plain(List<Setting> written) {
-        return written.stream()
-                .map(one -> new Setting(one.name(), PolicySettings.plain(one.name(), one.value())))
+    private static List<Setting> normalize(List<Setting> changes) {
+        return changes.stream()
+                .map(item ->
+                        new Setting(
+                                item.name(), PolicySettings.normalize(item.name(), item.value())))
                 .toList();
     }
 
-    /** While older releases take part in the pool: all of the policy as it is to become. */
-    private void changeWhole(List<Setting> settings, List<Setting> expected) {
+    /** Replaces the whole policy; the fallback while older releases are in the pool. */
+    private void replacePolicy(List<Setting> settings, List<Setting> expected) {
         if (!expected.isEmpty()) {
             throw new RefusedException(
-                    Reason.WRONG,
+                    Reason.INVALID,
                     "Not every coordinator of the pool knows conditions; give them this release first, and wait a moment.");
         }
         PolicySettings before = policy();
@@ -270,8 +286,8 @@ public final class AccountService extends AdminServiceBase {
             for (Setting setting : settings) {
                 after = after.with(setting.name(), setting.value());
             }
-        } catch (IllegalArgumentException wrong) {
-            throw new RefusedException(Reason.WRONG, String.valueOf(wrong.getMessage()));
+        } catch (IllegalArgumentException e) {
+            throw new RefusedException(Reason.INVALID, String.valueOf(e.getMessage()));
         }
         if (!after.access().equals(before.access())) {
             propose(new SetAccess(after.access()));
@@ -282,70 +298,72 @@ public final class AccountService extends AdminServiceBase {
     }
 
     /**
-     * Gives a model's users notice that it will go.
+     * Schedules a model's withdrawal, which gives its users notice.
      *
-     * @param name its id, or a name that only one model has
-     * @param inMillis from now; empty: as soon as was promised
+     * @param name the model's id or unambiguous name
+     * @param delayMillis the delay from now; empty for the policy's notice period
      */
-    public ModelRecord giveNotice(Caller caller, String name, OptionalLong inMillis) {
-        mustOperate(caller, "withdraws a model");
-        long promised = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
+    public ModelRecord scheduleWithdrawal(Caller caller, String name, OptionalLong delayMillis) {
+        requireOperator(caller, "withdraws a model");
+        long noticeMillis = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
         long now = unixMillis.getAsLong();
-        long in = Math.clamp(inMillis.orElse(promised), 0, MOST_NOTICE_MILLIS);
-        return notice(name, now, now + in);
+        long effectiveDelay = Math.clamp(delayMillis.orElse(noticeMillis), 0, MAX_NOTICE_MILLIS);
+        return setWithdrawalTime(name, now, now + effectiveDelay);
     }
 
-    /** A model that was to go stays. */
-    public ModelRecord takeNoticeBack(Caller caller, String name) {
-        mustOperate(caller, "withdraws a model");
-        return notice(name, unixMillis.getAsLong(), 0);
+    public ModelRecord cancelWithdrawal(Caller caller, String name) {
+        requireOperator(caller, "withdraws a model");
+        return setWithdrawalTime(name, unixMillis.getAsLong(), 0);
     }
 
     /**
-     * Has a small model guess what a large one will say.
+     * Sets a model's draft model for speculative decoding.
      *
-     * @param name the large one's id, or a name that only one model has
-     * @param draft the small one's; empty: none guesses any more
-     * @return the large one, as it is now
+     * @param name the target model's id or unambiguous name
+     * @param draft the draft model's id or name; empty to remove it
+     * @return the updated target model
      */
     public ModelRecord setDraftModel(Caller caller, String name, String draft) {
-        mustOperate(caller, "says which model guesses for another");
-        require(FeatureLevel.DRAFT_MODELS);
-        ModelRecord model = named(name);
-        String draftId = draft.isEmpty() ? "" : named(draft).id();
+        requireOperator(caller, "says which model guesses for another");
+        requireFeatureLevel(FeatureLevel.DRAFT_MODELS);
+        ModelRecord model = resolveModel(name);
+        String draftId = draft.isEmpty() ? "" : resolveModel(draft).id();
         propose(new SetDraftModel(model.id(), draftId));
-        return log.state().models().getOrDefault(model.id(), model.draftedBy(draftId));
+        return log.state().models().getOrDefault(model.id(), model.withDraftModel(draftId));
     }
 
     /**
-     * Refuses whoever is no operator.
+     * Throws unless the caller is an operator.
      *
-     * @param does what only operators do, such as {@code publishes a model}
+     * @param action the action for the error message, such as {@code publishes a model}
      */
-    public static void mustOperate(Caller caller, String does) {
-        if (!caller.operator()) {
+    public static void requireOperator(Caller caller, String action) {
+        if (!caller.isOperator()) {
             throw new RefusedException(
-                    Reason.FORBIDDEN, "Only an operator %s; %s.".formatted(does, who(caller)));
+                    Reason.FORBIDDEN,
+                    "Only an operator %s; %s.".formatted(action, describeCaller(caller)));
         }
     }
 
-    private ModelRecord notice(String name, long nowMillis, long goneAtMillis) {
+    private ModelRecord setWithdrawalTime(String name, long nowMillis, long withdrawAtMillis) {
         if (log.state().cluster().level() < FeatureLevel.NOTICES) {
             throw new RefusedException(
-                    Reason.WRONG,
+                    Reason.INVALID,
                     "Not every coordinator of the pool knows how to withdraw a model with notice; give them this release first, and wait a moment.");
         }
-        ModelRecord model = named(name);
-        propose(new ScheduleWithdrawal(model.id(), nowMillis, goneAtMillis));
-        return log.state().models().getOrDefault(model.id(), model.goneAt(goneAtMillis));
+        ModelRecord model = resolveModel(name);
+        propose(new ScheduleWithdrawal(model.id(), nowMillis, withdrawAtMillis));
+        return log.state()
+                .models()
+                .getOrDefault(model.id(), model.withWithdrawalAt(withdrawAtMillis));
     }
 
-    /** The one model that an id or a name means. */
-    private ModelRecord named(String name) {
+    /** Resolves a model id or unambiguous name. */
+    private ModelRecord resolveModel(String name) {
         List<ModelRecord> found = log.state().modelsNamed(name);
         if (found.size() != 1) {
             throw new RefusedException(
-                    Reason.WRONG,
+                    Reason.INVALID,
                     found.isEmpty()
                             ? "No such model is published; 'sahkar models' lists them."
                             : "Several models have this name; use the id of one.");
@@ -353,43 +371,43 @@ public final class AccountService extends AdminServiceBase {
         return found.getFirst();
     }
 
-    /** Whether somebody may let machines join. */
-    public boolean invites(Caller caller) {
-        return caller.operator() || (policy().access().membersInvite() && caller.ownsKeys());
+    /** Returns whether the caller may invite machines to the pool. */
+    public boolean mayInvite(Caller caller) {
+        return caller.isOperator()
+                || (policy().access().membersInvite() && caller.canManageOwnKeys());
     }
 
-    /** Refuses whoever may not let machines join. */
-    public void mustInvite(Caller caller) {
-        if (!invites(caller)) {
+    public void requireMayInvite(Caller caller) {
+        if (!mayInvite(caller)) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Ask an operator to let a machine join; %s.".formatted(who(caller)));
+                    "Ask an operator to let a machine join; %s.".formatted(describeCaller(caller)));
         }
     }
 
-    /** What the coordinators share, as a file to keep; no secret is in it. */
+    /** Serializes the replicated state as a backup file, which contains no secrets. */
     public byte[] backup(Caller caller) {
-        mustOperate(caller, "takes a backup");
+        requireOperator(caller, "takes a backup");
         return PoolBackup.write(log.latest());
     }
 
-    /** All that this coordinator knows. */
-    public PoolState known() {
+    /** Returns this coordinator's copy of the replicated state, which may be stale. */
+    public PoolState localState() {
         return log.state();
     }
 
-    /** What an account is called; the id itself where it is none. */
+    /** Returns an account's name, or the id itself if there is no such account. */
     public String nameOf(String accountId) {
-        Account account = book().accounts().get(accountId);
+        Account account = accounts().accounts().get(accountId);
         return account == null ? accountId : account.name();
     }
 
-    /** The tier of an account, or of whoever has none. */
+    /** Returns an account's tier, or the tier for callers without an account. */
     public String tierOf(String accountId) {
-        return book().tierOf(accountId).name();
+        return accounts().tierOf(accountId).name();
     }
 
-    private AccountRegistry book() {
+    private AccountRegistry accounts() {
         return log.state().accounts();
     }
 }

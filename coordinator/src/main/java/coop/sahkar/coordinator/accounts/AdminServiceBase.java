@@ -7,7 +7,10 @@ import java.util.HexFormat;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
-/** Writes to the log what callers want who may want it. */
+/**
+ * Base class of the services that authorize a caller's request and propose it to the replicated
+ * log.
+ */
 abstract sealed class AdminServiceBase permits AccountService, AssemblyService {
     private static final int ID_BYTES = 8;
 
@@ -21,36 +24,36 @@ abstract sealed class AdminServiceBase permits AccountService, AssemblyService {
         this.unixMillis = unixMillis;
     }
 
-    /** What is proposed must be known to every coordinator. */
-    final void require(int level) {
+    /** Throws unless every coordinator supports the feature level. */
+    final void requireFeatureLevel(int level) {
         if (log.state().cluster().level() < level) {
             throw new AccountService.RefusedException(
-                    AccountService.Reason.WRONG,
+                    AccountService.Reason.INVALID,
                     "Not every coordinator of the pool knows this yet; give them this release first, and wait a moment.");
         }
     }
 
-    /** Who was refused. */
-    static String who(Caller caller) {
-        return caller.keyed()
-                ? "%s has the role %s".formatted(caller.name(), caller.role().word())
+    /** Describes the caller for a permission error. */
+    static String describeCaller(Caller caller) {
+        return caller.authenticated()
+                ? "%s has the role %s".formatted(caller.name(), caller.role().label())
                 : "no key was shown";
     }
 
-    /** Waits until it is in the log; a refusal there is one to the caller. */
+    /** Blocks until the command is applied; throws if the state machine refuses it. */
     final void propose(Command command) {
         log.propose(command)
                 .ifPresent(refusal -> {
                     throw new AccountService.RefusedException(
                             refusal.reason() == Refusal.Reason.STALE
-                                    ? AccountService.Reason.OVERTAKEN
-                                    : AccountService.Reason.WRONG,
+                                    ? AccountService.Reason.CONFLICT
+                                    : AccountService.Reason.INVALID,
                             refusal.message() + ".");
                 });
     }
 
-    /** Sixteen random digits. */
-    final String id() {
+    /** Returns sixteen random hex digits. */
+    final String randomId() {
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
         return HexFormat.of().formatHex(bytes);

@@ -13,70 +13,71 @@ import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tells from what a request shows whose it is, by what this coordinator knows at the moment: no
- * majority is asked for a request, so a key that was revoked elsewhere is refused when this
- * coordinator has heard of it, or, if it hears nothing, after {@link #MOST_AGE_MILLIS}.
+ * Authenticates requests against this coordinator's local state, without a quorum read. A key
+ * revoked elsewhere is rejected once the revocation has replicated here or, if this coordinator is
+ * partitioned, after {@link #MAX_STALENESS_MILLIS}.
  *
- * <p>SDKs insist on some key, so people who have none send "none" or "sk-no-key-required". What
- * does not begin as our keys do is therefore no key, and the caller anonymous; what does must be
- * one.
+ * <p>SDKs require some key, so users without one send "none" or "sk-no-key-required". Text without
+ * the Sahkar key prefix therefore counts as no key, and the caller as anonymous; text with the
+ * prefix must be a valid key.
  */
 public final class ApiKeyAuthenticator {
-    private static final String BEARER = "bearer ";
+    private static final String BEARER_PREFIX = "bearer ";
 
-    /** Bytes of an IPv6 address that say whose network it is: a caller has all of the rest. */
-    private static final int IPV6_NETWORK_BYTES = 8;
+    /** IPv6 callers are identified by their /64 prefix, because they control the remaining bits. */
+    private static final int IPV6_PREFIX_BYTES = 8;
 
     /**
-     * A coordinator that has reached no majority for so long serves nobody new but who runs it: a
-     * key may have been revoked meanwhile, or anonymous callers not wanted any more.
+     * After this long without contact to a quorum, only the host key is accepted for new requests:
+     * a key may have been revoked, or anonymous access disabled, in the meantime.
      */
-    public static final int MOST_AGE_MILLIS = 60_000;
+    public static final int MAX_STALENESS_MILLIS = 60_000;
 
-    private static final int RETRY_MILLIS = 5_000;
+    private static final int RETRY_AFTER_MILLIS = 5_000;
 
-    private final ReplicatedLog pool;
+    private final ReplicatedLog log;
     private final String hostKeyHash;
 
-    /** Whose request it is, or why it is refused. */
+    /** The result of authenticating a request. */
     public sealed interface Result {
-        /** It is this caller's. */
+        /** The request belongs to this caller. */
         record Accepted(Caller caller) implements Result {}
 
-        /** It is nobody's who may ask. */
+        /** The request is rejected. */
         record Refused(Problem problem) implements Result {}
     }
 
     /**
-     * @param hostKeyHash hash of the key in this coordinator's data folder, see {@link HostKey};
-     *     empty if there is none
+     * Creates the authenticator.
+     *
+     * @param hostKeyHash the hash of this coordinator's {@link HostKey}; empty if there is none
      */
-    public ApiKeyAuthenticator(ReplicatedLog pool, String hostKeyHash) {
-        this.pool = pool;
+    public ApiKeyAuthenticator(ReplicatedLog log, String hostKeyHash) {
+        this.log = log;
         this.hostKeyHash = hostKeyHash;
     }
 
     /**
-     * Whose request it is.
+     * Identifies the caller of a request.
      *
-     * @param authorization the header of this name, if there is one
-     * @param apiKey the header {@code x-api-key}, if there is one
-     * @param address where it comes from
+     * @param authorization the {@code Authorization} header, if any
+     * @param apiKey the {@code x-api-key} header, if any
+     * @param address the client's address
      */
-    public Result identify(
+    public Result authenticate(
             @Nullable String authorization, @Nullable String apiKey, InetAddress address) {
-        String bearer = bearer(authorization);
-        String other = apiKey == null ? "" : apiKey.strip();
-        if (ApiKeyFormat.meantAsOurs(bearer)) {
-            return byKey(bearer);
+        String bearer = bearerToken(authorization);
+        String headerKey = apiKey == null ? "" : apiKey.strip();
+        if (ApiKeyFormat.hasKeyPrefix(bearer)) {
+            return authenticateKey(bearer);
         }
-        if (ApiKeyFormat.meantAsOurs(other)) {
-            return byKey(other);
+        if (ApiKeyFormat.hasKeyPrefix(headerKey)) {
+            return authenticateKey(headerKey);
         }
-        if (pool.ageMillis() > MOST_AGE_MILLIS) {
-            return cutOff();
+        if (log.ageMillis() > MAX_STALENESS_MILLIS) {
+            return staleStateRefusal();
         }
-        AccessPolicy access = pool.state().accounts().access();
+        AccessPolicy access = log.state().accounts().access();
         return access.anonymous()
                 ? new Result.Accepted(
                         Caller.anonymous(network(address), access.tier(AccessPolicy.ANONYMOUS)))
@@ -87,56 +88,57 @@ public final class ApiKeyAuthenticator {
                                 + "...'.");
     }
 
-    private Result byKey(String key) {
+    private Result authenticateKey(String key) {
         String hash = ApiKeyFormat.hash(key);
-        if (ApiKeyFormat.same(hash, hostKeyHash)) {
+        if (ApiKeyFormat.hashesEqual(hash, hostKeyHash)) {
             return new Result.Accepted(Caller.host());
         }
-        if (pool.ageMillis() > MOST_AGE_MILLIS) {
-            return cutOff();
+        if (log.ageMillis() > MAX_STALENESS_MILLIS) {
+            return staleStateRefusal();
         }
-        AccountRegistry book = pool.state().accounts();
-        ApiKey known = book.keys().get(hash);
-        if (known == null || !ApiKeyFormat.same(hash, known.hash())) {
+        AccountRegistry accounts = log.state().accounts();
+        ApiKey stored = accounts.keys().get(hash);
+        if (stored == null || !ApiKeyFormat.hashesEqual(hash, stored.hash())) {
             return refused("No such API key is known here; check it, or ask for a new one.");
         }
-        Account account = book.accounts().get(known.accountId());
-        if (!known.good() || account == null) {
+        Account account = accounts.accounts().get(stored.accountId());
+        if (!stored.isActive() || account == null) {
             return refused("This API key was revoked; ask for a new one.");
         }
         return new Result.Accepted(
-                Caller.of(account, known.roleFor(account), book.tierOf(account.id())));
+                Caller.of(account, stored.roleFor(account), accounts.tierOf(account.id())));
     }
 
-    private static Result cutOff() {
+    private static Result staleStateRefusal() {
         return new Result.Refused(
                 new Problem(
                         Problem.Kind.NOT_LEADER,
                         "This coordinator has not reached a majority of the others for %d s and cannot know who may ask; ask another one."
-                                .formatted(MOST_AGE_MILLIS / 1_000),
+                                .formatted(MAX_STALENESS_MILLIS / 1_000),
                         "",
-                        RETRY_MILLIS));
+                        RETRY_AFTER_MILLIS));
     }
 
-    private static Result refused(String sentence) {
-        return new Result.Refused(Problem.of(Problem.Kind.UNAUTHORIZED, sentence));
+    private static Result refused(String message) {
+        return new Result.Refused(Problem.of(Problem.Kind.UNAUTHORIZED, message));
     }
 
-    private static String bearer(@Nullable String authorization) {
+    private static String bearerToken(@Nullable String authorization) {
         if (authorization == null
-                || !authorization.regionMatches(true, 0, BEARER, 0, BEARER.length())) {
+                || !authorization.regionMatches(
+                        true, 0, BEARER_PREFIX, 0, BEARER_PREFIX.length())) {
             return "";
         }
-        return authorization.substring(BEARER.length()).strip();
+        return authorization.substring(BEARER_PREFIX.length()).strip();
     }
 
-    /** The address; of an IPv6 address the network. */
+    /** Returns the address, or the /64 prefix of an IPv6 address. */
     static String network(InetAddress address) {
         if (!(address instanceof Inet6Address) || address.isLoopbackAddress()) {
             return address.getHostAddress();
         }
         byte[] bytes = address.getAddress();
-        Arrays.fill(bytes, IPV6_NETWORK_BYTES, bytes.length, (byte) 0);
+        Arrays.fill(bytes, IPV6_PREFIX_BYTES, bytes.length, (byte) 0);
         try {
             return InetAddress.getByAddress(bytes).getHostAddress();
         } catch (UnknownHostException e) {

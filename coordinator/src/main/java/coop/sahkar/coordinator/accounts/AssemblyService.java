@@ -29,96 +29,97 @@ import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
 /**
- * Takes proposals and votes of members, and excludes workers for operators. Throws and waits like
+ * Handles members' proposals and votes, and operators' worker exclusions. Throws and blocks like
  * {@link AccountService}.
  */
 public final class AssemblyService extends AdminServiceBase {
-    private static final int PROPOSAL_DIGITS = 6;
+    private static final int PROPOSAL_ID_LENGTH = 6;
 
-    /** The leader may adopt another placement at the same moment. */
-    private static final int PLACEMENT_TRIES = 8;
+    /** Retries are needed because the leader may adopt another placement concurrently. */
+    private static final int MAX_PLACEMENT_ATTEMPTS = 8;
 
     AssemblyService(ReplicatedLog log, RandomGenerator random, LongSupplier unixMillis) {
         super(log, random, unixMillis);
     }
 
     /**
-     * Keeps a worker out of the pool.
+     * Excludes a worker from the pool.
      *
-     * @param reason why, as its donor and others will read it
+     * @param reason shown to its donor and to other users
      */
     public void exclude(Caller caller, String workerId, String reason) {
-        mindsWorkers(caller);
+        requireWorkerAdmin(caller);
         propose(new ExcludeWorker(new Exclusion(workerId, reason, unixMillis.getAsLong())));
     }
 
-    /** Lets an excluded worker in again. */
+    /** Readmits an excluded worker. */
     public void readmit(Caller caller, String workerId) {
-        mindsWorkers(caller);
+        requireWorkerAdmin(caller);
         propose(new ReadmitWorker(workerId));
     }
 
     /**
-     * Forgets a worker that will not come back. What it alone held is not waited for any more; if
-     * it does come back, it is new, with what lies on its disk.
+     * Forgets a worker that will not return, so that the pool stops waiting for shards that only it
+     * held. If it does return, it counts as a new worker with the shards on its disk.
      *
-     * @param here whether it is here now
+     * @param online whether the worker is currently online
      */
-    public void forget(Caller caller, String workerId, boolean here) {
-        mindsWorkers(caller);
-        if (here) {
+    public void forget(Caller caller, String workerId, boolean online) {
+        requireWorkerAdmin(caller);
+        if (online) {
             throw new RefusedException(
-                    Reason.WRONG,
+                    Reason.INVALID,
                     "Worker %s is here; end it first ('sahkar drain' on its machine), or keep it out with 'sahkar workers exclude %s'."
                             .formatted(workerId, workerId));
         }
         for (int i = 1; !log.state().placement().of(workerId).isEmpty(); i++) {
-            Placement now = log.state().placement();
-            SortedMap<String, List<AssignedShard>> others = new TreeMap<>(now.assignments());
+            Placement current = log.state().placement();
+            SortedMap<String, List<AssignedShard>> others = new TreeMap<>(current.assignments());
             others.remove(workerId);
-            Placement next = new Placement(now.generation() + 1, now.generation(), others);
+            Placement next = new Placement(current.generation() + 1, current.generation(), others);
             Optional<Refusal> refusal = log.propose(new AdoptPlacement(next));
-            if (refusal.isPresent() && (i == PLACEMENT_TRIES || !overtaken(refusal.get()))) {
-                throw new RefusedException(Reason.OVERTAKEN, refusal.get().message() + ".");
+            if (refusal.isPresent() && (i == MAX_PLACEMENT_ATTEMPTS || !isStale(refusal.get()))) {
+                throw new RefusedException(Reason.CONFLICT, refusal.get().message() + ".");
             }
         }
         propose(new ForgetWorker(workerId));
     }
 
-    private static boolean overtaken(Refusal refusal) {
+    private static boolean isStale(Refusal refusal) {
         return refusal.reason() == Refusal.Reason.STALE;
     }
 
-    private void mindsWorkers(Caller caller) {
-        if (!caller.operator()) {
+    private void requireWorkerAdmin(Caller caller) {
+        if (!caller.isOperator()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
                     "Only an operator excludes workers or lets them in again; %s."
-                            .formatted(who(caller)));
+                            .formatted(describeCaller(caller)));
         }
-        require(FeatureLevel.AUDITS);
+        requireFeatureLevel(FeatureLevel.AUDITS);
     }
 
     /**
-     * Proposes a change of the policy to the members.
+     * Proposes a policy change to the members.
      *
-     * @param why in a sentence or two
-     * @param written values as people write them
+     * @param rationale a short rationale
+     * @param requested the new values, in user syntax
      */
-    public Proposal propose(Caller caller, String why, List<Change> written) {
-        require(FeatureLevel.VOTES);
-        mayVote(caller);
+    public Proposal propose(Caller caller, String rationale, List<Change> requested) {
+        requireFeatureLevel(FeatureLevel.VOTES);
+        requireVoter(caller);
         List<Change> changes =
-                written.stream()
-                        .map(one ->
+                requested.stream()
+                        .map(change ->
                                 new Change(
-                                        one.name(), PolicySettings.plain(one.name(), one.value())))
+                                        change.name(),
+                                        PolicySettings.normalize(change.name(), change.value())))
                         .toList();
         Proposal proposal =
                 new Proposal(
-                        "p-" + id().substring(0, PROPOSAL_DIGITS),
+                        "p-" + randomId().substring(0, PROPOSAL_ID_LENGTH),
                         caller.account(),
-                        why,
+                        rationale,
                         changes,
                         unixMillis.getAsLong(),
                         log.state().assembly().rules(),
@@ -128,32 +129,32 @@ public final class AssemblyService extends AdminServiceBase {
         return proposal;
     }
 
-    /** Votes, or votes otherwise than before. */
+    /** Casts a vote, replacing the caller's earlier one. */
     public Proposal vote(Caller caller, String proposalId, boolean inFavour) {
-        require(FeatureLevel.VOTES);
-        mayVote(caller);
+        requireFeatureLevel(FeatureLevel.VOTES);
+        requireVoter(caller);
         propose(new CastVote(proposalId, caller.account(), inFavour, unixMillis.getAsLong()));
         return Objects.requireNonNull(log.state().assembly().proposals().get(proposalId));
     }
 
-    private static void mayVote(Caller caller) {
-        if (!caller.ownsKeys()) {
+    private static void requireVoter(Caller caller) {
+        if (!caller.canManageOwnKeys()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
                     "Members vote, each with a key of their own (SAHKAR_API_KEY); %s."
-                            .formatted(who(caller)));
+                            .formatted(describeCaller(caller)));
         }
     }
 
-    /** What members vote on, and what they decided lately, newest first. */
+    /** Lists open and recently decided proposals, newest first. */
     public List<Proposal> proposals() {
         return log.state().assembly().proposals().values().stream()
                 .sorted(Comparator.comparingLong(Proposal::openedAtMillis).reversed())
                 .toList();
     }
 
-    /** The accounts that have a vote on a proposal now. */
+    /** Returns the accounts that are currently eligible to vote on a proposal. */
     public SortedSet<String> voters(Proposal proposal) {
-        return VoteRules.members(log.state(), proposal.openedAtMillis());
+        return VoteRules.eligibleVoters(log.state(), proposal.openedAtMillis());
     }
 }

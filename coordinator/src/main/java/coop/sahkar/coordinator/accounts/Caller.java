@@ -6,19 +6,22 @@ import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
 
 /**
- * Whose request it is.
+ * The identity behind a request.
  *
- * @param account the account's id; for a caller without a key, the network address it comes from.
- *     It decides whose turn it is, whose chats go on and whose limits count; workers learn a mark
- *     of it only
- * @param name what people call it
- * @param keyed whether a key was shown
- * @param role what it may do beside asking
- * @param tier the limits it is held to
+ * @param account the account id, or the network address of a caller without a key. Fair queuing,
+ *     the prefix cache and rate limits are keyed by it; workers only see an opaque tag derived from
+ *     it
+ * @param name the display name
+ * @param authenticated whether the request carried an API key
+ * @param role what the caller may do besides inference
+ * @param tier the rate limits that apply
  */
-public record Caller(String account, String name, boolean keyed, Role role, Tier tier) {
-    /** Who holds the key of a coordinator's data folder; it has no account. */
-    static final String HOST = "operator-of-the-host";
+public record Caller(String account, String name, boolean authenticated, Role role, Tier tier) {
+    /**
+     * The pseudo-account of a caller with the {@link HostKey} from the coordinator's data
+     * directory.
+     */
+    static final String HOST_OPERATOR = "operator-of-the-host";
 
     static Caller of(Account account, Role role, Tier tier) {
         return new Caller(account.id(), account.name(), true, role, tier);
@@ -29,16 +32,20 @@ public record Caller(String account, String name, boolean keyed, Role role, Tier
     }
 
     static Caller host() {
-        return new Caller(HOST, HOST, true, Role.OPERATOR, Tier.unlimited(AccessPolicy.MEMBER));
+        return new Caller(
+                HOST_OPERATOR,
+                HOST_OPERATOR,
+                true,
+                Role.OPERATOR,
+                Tier.unlimited(AccessPolicy.MEMBER));
     }
 
-    /** Whether it may do what only operators may. */
-    public boolean operator() {
-        return keyed && role == Role.OPERATOR;
+    public boolean isOperator() {
+        return authenticated && role == Role.OPERATOR;
     }
 
-    /** Whether it may make and end keys of its own account. */
-    public boolean ownsKeys() {
-        return keyed && role != Role.SERVICE && !account.equals(HOST);
+    /** Returns whether the caller may create and revoke keys of its own account. */
+    public boolean canManageOwnKeys() {
+        return authenticated && role != Role.SERVICE && !account.equals(HOST_OPERATOR);
     }
 }

@@ -9,34 +9,35 @@ import java.util.Optional;
 import java.util.random.RandomGenerator;
 
 /**
- * A key that a coordinator draws at each start and leaves in its data folder, readable by its owner
- * only: whoever can read it runs the coordinator, and may do there what an operator may. So nobody
- * has to be trusted for the address he calls from, and a reverse proxy opens no door.
+ * An operator key that a coordinator generates at each start and stores in its data directory,
+ * readable only by its owner. Anyone who can read it runs the coordinator, and so has operator
+ * rights there. No caller is trusted for its source address, so a reverse proxy grants no access.
  */
 public final class HostKey {
-    /** The file's name in the coordinator's folder. */
-    public static final String FILE = "operator-key";
+    /** The key file's name in the data directory. */
+    public static final String FILE_NAME = "operator-key";
 
     private static final int MAX_BYTES = 256;
 
     private HostKey() {}
 
-    /** Draws a key, leaves it in the folder in the place of the last one, and returns its hash. */
-    public static String draw(Path folder, RandomGenerator random) throws IOException {
-        String key = ApiKeyFormat.draw(random);
-        PrivateFiles.write(folder.resolve(FILE), (key + "\n").getBytes(StandardCharsets.UTF_8));
+    /** Generates a key, overwrites the key file with it, and returns its hash. */
+    public static String generate(Path directory, RandomGenerator random) throws IOException {
+        String key = ApiKeyFormat.generate(random);
+        PrivateFiles.write(
+                directory.resolve(FILE_NAME), (key + "\n").getBytes(StandardCharsets.UTF_8));
         return ApiKeyFormat.hash(key);
     }
 
-    /** The key in a coordinator's folder; empty if there is none that one can read. */
-    public static Optional<String> read(Path folder) {
-        Path file = folder.resolve(FILE);
+    /** Reads the key from a data directory; empty if there is no readable one. */
+    public static Optional<String> read(Path directory) {
+        Path file = directory.resolve(FILE_NAME);
         try {
             if (!Files.isReadable(file) || Files.size(file) > MAX_BYTES) {
                 return Optional.empty();
             }
             return Optional.of(Files.readString(file, StandardCharsets.US_ASCII).strip())
-                    .filter(ApiKeyFormat::meantAsOurs);
+                    .filter(ApiKeyFormat::hasKeyPrefix);
         } catch (IOException unreadable) {
             return Optional.empty();
         }

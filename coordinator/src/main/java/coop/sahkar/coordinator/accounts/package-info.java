@@ -1,6 +1,6 @@
 /**
- * Who asks: API keys, the accounts they speak for, and who may change them. The accounts themselves
- * are part of the replicated state.
+ * Authentication and account administration: API keys, their accounts, and who may change them. The
+ * accounts themselves are part of the replicated state.
  */
 @NullMarked
 package coop.sahkar.coordinator.accounts;

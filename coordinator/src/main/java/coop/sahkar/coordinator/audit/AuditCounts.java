@@ -2,47 +2,46 @@ package coop.sahkar.coordinator.audit;
 
 import java.util.concurrent.atomic.AtomicLong;
 
-/** How many trials came to what, since the coordinator started. Thread-safe. */
+/** Counts audit trials by outcome since the coordinator started. Thread-safe. */
 public final class AuditCounts {
     private final AtomicLong agreed = new AtomicLong();
     private final AtomicLong outvoted = new AtomicLong();
-    private final AtomicLong open = new AtomicLong();
-    private volatile String lastOpen = "";
+    private final AtomicLong inconclusive = new AtomicLong();
+    private volatile String lastInconclusiveReason = "";
 
-    void heard(String worker, TrialResult finding) {
+    void record(String worker, TrialResult finding) {
         switch (finding) {
             case TrialResult.Agreed() -> agreed.incrementAndGet();
             case TrialResult.Outvoted() -> outvoted.incrementAndGet();
             case TrialResult.OthersSuspected(var others) -> {
-                open.incrementAndGet();
-                lastOpen =
+                inconclusive.incrementAndGet();
+                lastInconclusiveReason =
                         "%s gave another answer than two chains that agreed"
                                 .formatted(String.join(", ", others));
             }
-            case TrialResult.Inconclusive(var why) -> {
-                open.incrementAndGet();
-                lastOpen = worker + ": " + why;
+            case TrialResult.Inconclusive(var reason) -> {
+                inconclusive.incrementAndGet();
+                lastInconclusiveReason = worker + ": " + reason;
             }
         }
     }
 
-    /** Trials in which another chain said the same. */
+    /** Returns the number of trials in which a second route produced the same output. */
     public long agreed() {
         return agreed.get();
     }
 
-    /** Trials that the worker lost. */
+    /** Returns the number of trials that the audited worker failed. */
     public long outvoted() {
         return outvoted.get();
     }
 
-    /** Trials that came to nothing. */
-    public long open() {
-        return open.get();
+    public long inconclusive() {
+        return inconclusive.get();
     }
 
-    /** Why the last of them came to nothing; empty if there was none. */
-    public String lastOpen() {
-        return lastOpen;
+    /** Returns why the last inconclusive trial was inconclusive; empty if there was none. */
+    public String lastInconclusiveReason() {
+        return lastInconclusiveReason;
     }
 }

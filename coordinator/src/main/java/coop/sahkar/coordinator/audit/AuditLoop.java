@@ -21,92 +21,94 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has workers audited while this coordinator leads, about as often as the policy says. A new leader
- * begins without suspicions.
+ * Audits workers while this coordinator is the leader, at about the policy's interval. A new leader
+ * starts with no suspicion scores.
  */
 public final class AuditLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AuditLoop.class);
-    private static final int LOOK_MILLIS = 500;
+    private static final int TICK_MILLIS = 500;
 
-    /** While somebody is under suspicion there are so many times as many trials. */
-    private static final int HASTE = 10;
+    /** Audits run this many times as often while a worker is under suspicion. */
+    private static final int SUSPECT_SPEEDUP = 10;
 
     private final ReplicatedLog log;
-    private final Liveness attendance;
+    private final Liveness liveness;
     private final LongSupplier unixMillis;
     private final RandomGenerator random = new SecureRandom();
     private final AuditCounts counts = new AuditCounts();
-    private final ScheduledExecutorService thread;
-    private @Nullable Auditor auditor; // while it leads
-    private long nextMillis;
+    private final ScheduledExecutorService scheduler;
+    private @Nullable Auditor auditor; // null unless leading
+    private long nextAuditMillis;
 
     /**
-     * @param unixMillis the time that exclusions are dated with
-     */
-    public AuditLoop(ReplicatedLog log, Liveness attendance, LongSupplier unixMillis, Time time) {
-        this.log = log;
-        this.attendance = attendance;
-        this.unixMillis = unixMillis;
-        this.thread = time.newScheduler("sahkar-audit");
-    }
-
-    /**
-     * Begins.
+     * Creates the loop without starting it.
      *
-     * @param asker reaches the workers as users' questions do
+     * @param unixMillis the clock for exclusion timestamps
      */
-    public void start(ProbeRunner asker) {
-        var _ =
-                thread.scheduleWithFixedDelay(
-                        () -> look(asker), LOOK_MILLIS, LOOK_MILLIS, TimeUnit.MILLISECONDS);
+    public AuditLoop(ReplicatedLog log, Liveness liveness, LongSupplier unixMillis, Time time) {
+        this.log = log;
+        this.liveness = liveness;
+        this.unixMillis = unixMillis;
+        this.scheduler = time.newScheduler("sahkar-audit");
     }
 
-    /** What trials came to since this coordinator started. */
+    /**
+     * Starts the loop.
+     *
+     * @param probes sends probes along the same path as user requests
+     */
+    public void start(ProbeRunner probes) {
+        var _ =
+                scheduler.scheduleWithFixedDelay(
+                        () -> tick(probes), TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    /** Returns the trial outcomes since this coordinator started. */
     public AuditCounts counts() {
         return counts;
     }
 
-    private void look(ProbeRunner asker) {
+    private void tick(ProbeRunner probes) {
         try {
             PoolState state = log.state();
             int interval = state.policy().auditIntervalMillis();
-            boolean may = interval > 0 && state.cluster().level() >= FeatureLevel.AUDITS;
-            if (!may || !log.leads()) {
+            boolean enabled = interval > 0 && state.cluster().level() >= FeatureLevel.AUDITS;
+            if (!enabled || !log.isLeader()) {
                 auditor = null;
             } else if (auditor == null) {
-                auditor = new Auditor(log, asker, counts, random, unixMillis);
-                wait(interval);
-            } else if (attendance.clockMillis() >= nextMillis) {
-                wait(interval); // also if this one fails
-                NavigableMap<String, WorkerPresence> serving = serving();
+                auditor = new Auditor(log, probes, counts, random, unixMillis);
+                scheduleNext(interval);
+            } else if (liveness.clockMillis() >= nextAuditMillis) {
+                scheduleNext(interval); // applies even if this audit throws
+                NavigableMap<String, WorkerPresence> serving = servingWorkers();
                 auditor.audit(state, serving);
-                wait(auditor.suspects(serving) ? interval / HASTE : interval);
+                scheduleNext(auditor.hasSuspects(serving) ? interval / SUSPECT_SPEEDUP : interval);
             }
         } catch (InterruptedException closing) {
             Thread.currentThread().interrupt();
-        } catch (LogUnavailableException later) {
-            LOG.debug("a worker is excluded later", later);
+        } catch (LogUnavailableException unavailable) {
+            LOG.debug("a worker is excluded later", unavailable);
         } catch (RuntimeException bug) {
             LOG.error("an audit failed; the next one comes in its time", bug);
         }
     }
 
-    /** Half of an interval to one and a half, so that nobody knows when. */
-    private void wait(int millis) {
-        nextMillis = attendance.clockMillis() + millis / 2 + random.nextLong(1L + millis);
+    /** Schedules the next audit after 0.5 to 1.5 intervals, so that workers cannot predict it. */
+    private void scheduleNext(int millis) {
+        nextAuditMillis = liveness.clockMillis() + millis / 2 + random.nextLong(1L + millis);
     }
 
-    private NavigableMap<String, WorkerPresence> serving() {
-        NavigableMap<String, WorkerPresence> serving = new TreeMap<>(attendance.now());
+    private NavigableMap<String, WorkerPresence> servingWorkers() {
+        NavigableMap<String, WorkerPresence> serving = new TreeMap<>(liveness.snapshot());
         serving.values()
                 .removeIf(worker ->
-                        worker.standing() != State.HERE
+                        worker.state() != State.CONNECTED
                                 || worker.shards().stream().noneMatch(ShardStatus::serving));
         return serving;
     }
 
     @Override
     public void close() {
-        thread.shutdownNow();
+        scheduler.shutdownNow();
     }
 }

@@ -8,78 +8,86 @@ import java.util.Set;
 import java.util.TreeSet;
 
 /**
- * Compares what a chain with one worker says with what chains say in which others have its place.
- * The rest of the chain stays the same where it can, so that a difference is theirs. Two opinions
- * only tell that somebody is wrong; who, a third one tells.
+ * Compares the output of a route that includes one worker, the subject, with that of routes in
+ * which others replace it. The rest of the route stays the same where possible, so that a
+ * difference is due to the swapped workers. Two differing outputs only show that one is wrong; a
+ * third route breaks the tie.
  */
 final class AuditTrial {
-    /** How often chains without the subject must repeat their answer before it counts. */
+    /**
+     * How often routes without the subject must reproduce their output before the subject fails.
+     */
     private static final int CONFIRMATIONS = 3;
 
-    private final ProbeRunner asker;
-    private final ProbeRequest question;
+    private final ProbeRunner probes;
+    private final ProbeRequest probe;
     private final String subject;
 
-    private AuditTrial(ProbeRunner asker, ProbeRequest question, String subject) {
-        this.asker = asker;
-        this.question = question;
+    private AuditTrial(ProbeRunner probes, ProbeRequest probe, String subject) {
+        this.probes = probes;
+        this.probe = probe;
         this.subject = subject;
     }
 
-    /** Tries one worker with one question. */
-    static TrialResult of(ProbeRunner asker, ProbeRequest question, String subject)
+    /** Audits one worker with one probe. */
+    static TrialResult of(ProbeRunner probes, ProbeRequest probe, String subject)
             throws InterruptedException {
-        return new AuditTrial(asker, question, subject).run();
+        return new AuditTrial(probes, probe, subject).run();
     }
 
     private TrialResult run() throws InterruptedException {
-        return switch (asker.ask(question, Set.of(), List.of(subject))) {
-            case Completed with when with.workers().contains(subject) -> second(with);
+        return switch (probes.run(probe, Set.of(), List.of(subject))) {
+            case Completed withSubject when withSubject.workers().contains(subject) ->
+                    runSecondRoute(withSubject);
             case Completed _ -> new TrialResult.Inconclusive("no chain with it has room");
             case NoRoute() -> new TrialResult.Inconclusive("the model is not whole");
-            case Failed(var why) -> new TrialResult.Inconclusive(why);
+            case Failed(var reason) -> new TrialResult.Inconclusive(reason);
         };
     }
 
-    private TrialResult second(Completed with) throws InterruptedException {
-        return switch (asker.ask(question, Set.of(subject), with.workers())) {
-            case Completed without when without.tokens().equals(with.tokens()) ->
+    private TrialResult runSecondRoute(Completed withSubject) throws InterruptedException {
+        return switch (probes.run(probe, Set.of(subject), withSubject.workers())) {
+            case Completed withoutSubject
+                    when withoutSubject.tokens().equals(withSubject.tokens()) ->
                     new TrialResult.Agreed();
-            case Completed without -> third(with, without);
+            case Completed withoutSubject -> runTieBreaker(withSubject, withoutSubject);
             case NoRoute() -> new TrialResult.Inconclusive("nobody else holds its blocks");
-            case Failed(var why) -> new TrialResult.Inconclusive(why);
+            case Failed(var reason) -> new TrialResult.Inconclusive(reason);
         };
     }
 
-    private TrialResult third(Completed with, Completed without) throws InterruptedException {
-        Set<String> others = new TreeSet<>(without.workers());
-        with.workers().forEach(others::remove);
-        Set<String> avoid = new TreeSet<>(others);
+    private TrialResult runTieBreaker(Completed withSubject, Completed withoutSubject)
+            throws InterruptedException {
+        Set<String> replacements = new TreeSet<>(withoutSubject.workers());
+        withSubject.workers().forEach(replacements::remove);
+        Set<String> avoid = new TreeSet<>(replacements);
         avoid.add(subject);
-        return switch (asker.ask(question, avoid, with.workers())) {
-            case Completed judge when judge.tokens().equals(without.tokens()) ->
-                    steady(judge, with.workers(), avoid);
-            case Completed judge when judge.tokens().equals(with.tokens()) ->
-                    new TrialResult.OthersSuspected(others);
+        return switch (probes.run(probe, avoid, withSubject.workers())) {
+            case Completed tieBreaker when tieBreaker.tokens().equals(withoutSubject.tokens()) ->
+                    confirm(tieBreaker, withSubject.workers(), avoid);
+            case Completed tieBreaker when tieBreaker.tokens().equals(withSubject.tokens()) ->
+                    new TrialResult.OthersSuspected(replacements);
             case Completed _ -> new TrialResult.Inconclusive("three chains gave three answers");
             case NoRoute() ->
                     new TrialResult.Inconclusive(
                             "it and %s disagree, and nobody else holds those blocks"
-                                    .formatted(String.join(", ", others)));
-            case Failed(var why) -> new TrialResult.Inconclusive(why);
+                                    .formatted(String.join(", ", replacements)));
+            case Failed(var reason) -> new TrialResult.Inconclusive(reason);
         };
     }
 
     /**
-     * Somebody whom all these chains share may be wrong at times, and the subject have met it by
-     * chance. Then those without the subject differ among themselves before long.
+     * A worker shared by all these routes may be intermittently wrong, and may have hit the
+     * subject's run by chance. In that case the routes without the subject soon disagree with each
+     * other.
      */
-    private TrialResult steady(Completed judge, List<String> shared, Set<String> avoid)
+    private TrialResult confirm(Completed tieBreaker, List<String> shared, Set<String> avoid)
             throws InterruptedException {
         for (int i = 0; i < CONFIRMATIONS; i++) {
-            Set<String> now = i % 2 == 0 ? Set.of(subject) : avoid;
-            ProbeResult reply = asker.ask(question, now, shared);
-            if (!(reply instanceof Completed answer && answer.tokens().equals(judge.tokens()))) {
+            Set<String> excluded = i % 2 == 0 ? Set.of(subject) : avoid;
+            ProbeResult result = probes.run(probe, excluded, shared);
+            if (!(result instanceof Completed completed
+                    && completed.tokens().equals(tieBreaker.tokens()))) {
                 return new TrialResult.Inconclusive("chains without it do not always say the same");
             }
         }

@@ -20,64 +20,66 @@ import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Tries one worker after the other, and excludes whom {@link SuspicionTracker} prove wrong. */
+/** Audits workers one at a time, and excludes those that {@link SuspicionTracker} proves faulty. */
 final class Auditor {
     private static final Logger LOG = LoggerFactory.getLogger(Auditor.class);
 
     /**
-     * Of so many workers one may be excluded without anybody's doing; one may be always. If more
-     * are wrong, it is more likely that something else is.
+     * At most one in this many workers is excluded automatically, though a first exclusion is
+     * always allowed. If more seem faulty, the cause is probably elsewhere.
      */
     private static final int WORKERS_PER_EXCLUSION = 4;
 
-    /** Workers that are looked at until there is one whose place others could take. */
-    private static final int MOST_LOOKED_AT = 64;
+    /** The maximum number of workers to examine for one that others could replace. */
+    private static final int MAX_CANDIDATES = 64;
 
     private final ReplicatedLog log;
-    private final ProbeRunner asker;
-    private final ProbeGenerator writer;
+    private final ProbeRunner probes;
+    private final ProbeGenerator generator;
     private final AuditCounts counts;
     private final RandomGenerator random;
     private final LongSupplier unixMillis;
     private final SuspicionTracker suspicions = new SuspicionTracker();
 
     /**
-     * @param asker reaches the workers as users' questions do
-     * @param counts what trials come to
-     * @param random draws what is asked
-     * @param unixMillis the time that exclusions are dated with
+     * Creates the auditor.
+     *
+     * @param probes sends probes along the same path as user requests
+     * @param counts receives the trial outcomes
+     * @param random selects the probes
+     * @param unixMillis the clock for exclusion timestamps
      */
     Auditor(
             ReplicatedLog log,
-            ProbeRunner asker,
+            ProbeRunner probes,
             AuditCounts counts,
             RandomGenerator random,
             LongSupplier unixMillis) {
         this.log = log;
-        this.asker = asker;
-        this.writer = new ProbeGenerator(asker, random);
+        this.probes = probes;
+        this.generator = new ProbeGenerator(probes, random);
         this.counts = counts;
         this.random = random;
         this.unixMillis = unixMillis;
     }
 
-    /** Whether one of these workers is under suspicion. */
-    boolean suspects(NavigableMap<String, WorkerPresence> serving) {
-        return suspicions.any(serving.navigableKeySet());
+    /** Returns whether any of these workers is under suspicion. */
+    boolean hasSuspects(NavigableMap<String, WorkerPresence> serving) {
+        return suspicions.anySuspect(serving.navigableKeySet());
     }
 
-    /** Tries whoever's turn it is, of those whose place others could take. */
+    /** Audits the next worker in turn that other workers could replace. */
     void audit(PoolState state, NavigableMap<String, WorkerPresence> serving)
             throws InterruptedException {
-        for (int i = 0; i < MOST_LOOKED_AT; i++) {
-            Optional<String> next = suspicions.next(serving.navigableKeySet());
+        for (int i = 0; i < MAX_CANDIDATES; i++) {
+            Optional<String> next = suspicions.nextToAudit(serving.navigableKeySet());
             if (next.isEmpty()) {
                 return;
             }
             String worker = next.get();
-            List<String> models = withoutIt(state, serving, worker);
+            List<String> models = auditableModels(state, serving, worker);
             if (models.isEmpty()) {
-                suspicions.heard(
+                suspicions.record(
                         worker, new TrialResult.Inconclusive("nobody else holds its blocks"));
             } else {
                 audit(state, worker, models.get(random.nextInt(models.size())));
@@ -86,14 +88,14 @@ final class Auditor {
         }
     }
 
-    /** The models that it serves and that others could serve without it, by id. */
-    private static List<String> withoutIt(
+    /** Returns the ids of the models that the worker serves and that are complete without it. */
+    private static List<String> auditableModels(
             PoolState state, SortedMap<String, WorkerPresence> serving, String worker) {
         SortedMap<String, WorkerPresence> others = new TreeMap<>(serving);
-        WorkerPresence its = others.remove(worker);
-        return its == null
+        WorkerPresence presence = others.remove(worker);
+        return presence == null
                 ? List.of()
-                : its.shards().stream()
+                : presence.shards().stream()
                         .filter(ShardStatus::serving)
                         .map(shard -> state.models().get(shard.modelId()))
                         .filter(Objects::nonNull)
@@ -104,20 +106,20 @@ final class Auditor {
     }
 
     private void audit(PoolState state, String worker, String modelId) throws InterruptedException {
-        TrialResult finding = AuditTrial.of(asker, writer.write(modelId), worker);
-        suspicions.heard(worker, finding);
-        counts.heard(worker, finding);
+        TrialResult finding = AuditTrial.of(probes, generator.generate(modelId), worker);
+        suspicions.record(worker, finding);
+        counts.record(worker, finding);
         LOG.debug("audit of {}: {}", worker, finding);
-        Score standing = suspicions.of(worker);
-        if (standing.guilty()) {
-            exclude(state, worker, standing);
+        Score score = suspicions.scoreOf(worker);
+        if (score.isFaulty()) {
+            exclude(state, worker, score);
         }
     }
 
-    private void exclude(PoolState state, String worker, Score standing) {
+    private void exclude(PoolState state, String worker, Score score) {
         String reason =
                 "in %d of %d trials it gave other answers than two chains of workers that agreed; its memory, processor or graphics card may be faulty"
-                        .formatted(standing.lost(), standing.tried());
+                        .formatted(score.failedTrials(), score.conclusiveTrials());
         int excluded = state.members().excluded().size();
         if (excluded > 0 && (excluded + 1) * WORKERS_PER_EXCLUSION > state.workers().size()) {
             LOG.warn(
@@ -128,9 +130,11 @@ final class Auditor {
         } else {
             log.propose(new ExcludeWorker(new Exclusion(worker, reason, unixMillis.getAsLong())))
                     .ifPresentOrElse(
-                            no -> LOG.warn("{} is not excluded: {}", worker, no.message()),
+                            refusal ->
+                                    LOG.warn("{} is not excluded: {}", worker, refusal.message()),
                             () -> LOG.warn("{} is excluded: {}", worker, reason));
         }
-        suspicions.forget(worker); // or all others would wait for their turn
+        suspicions.forget(
+                worker); // otherwise this suspect would starve the audits of other workers
     }
 }

@@ -28,21 +28,21 @@ public final class ModelFaults implements AutoCloseable {
 
     private final Map<String, String> causes = new ConcurrentHashMap<>();
     private final Predicate<String> published;
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService scheduler;
 
     /**
      * @param published whether the model with this id is still published
      */
     public ModelFaults(Predicate<String> published, Time time) {
         this.published = published;
-        this.thread = time.newScheduler("sahkar-model-probe");
+        this.scheduler = time.newScheduler("sahkar-model-probe");
     }
 
-    /** Starts probing failing models through {@code asker}. */
-    public void start(ProbeRunner asker) {
+    /** Starts probing failing models with the given runner. */
+    public void start(ProbeRunner probes) {
         var _ =
-                thread.scheduleWithFixedDelay(
-                        () -> probe(asker),
+                scheduler.scheduleWithFixedDelay(
+                        () -> probe(probes),
                         PROBE_INTERVAL_SECONDS,
                         PROBE_INTERVAL_SECONDS,
                         TimeUnit.SECONDS);
@@ -67,13 +67,13 @@ public final class ModelFaults implements AutoCloseable {
         return causes.getOrDefault(modelId, "");
     }
 
-    private void probe(ProbeRunner asker) {
+    private void probe(ProbeRunner probes) {
         try {
             causes.keySet().removeIf(published.negate());
             for (String modelId : causes.keySet()) {
                 ProbeRequest probe =
                         new ProbeRequest(modelId, PROBE_PROMPT, false, PROBE_TOKENS, 0);
-                if (asker.ask(probe, List.of(), List.of()) instanceof ProbeResult.Completed) {
+                if (probes.run(probe, List.of(), List.of()) instanceof ProbeResult.Completed) {
                     clear(modelId);
                 }
             }
@@ -86,6 +86,6 @@ public final class ModelFaults implements AutoCloseable {
 
     @Override
     public void close() {
-        thread.shutdownNow();
+        scheduler.shutdownNow();
     }
 }

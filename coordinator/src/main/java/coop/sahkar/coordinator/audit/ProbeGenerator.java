@@ -4,10 +4,11 @@ import java.util.List;
 import java.util.random.RandomGenerator;
 
 /**
- * Makes up questions that nobody can tell from a user's, nor foresee: the model itself writes them.
+ * Generates audit prompts that workers can neither predict nor distinguish from user requests, by
+ * having the model itself complete a random prefix.
  */
 final class ProbeGenerator {
-    private static final List<String> OPENINGS =
+    private static final List<String> PROMPT_PREFIXES =
             List.of(
                     "What is",
                     "Why does",
@@ -22,39 +23,39 @@ final class ProbeGenerator {
                     "Which is better,",
                     "Help me to");
 
-    /** Tokens that the model adds to the opening. */
-    private static final int MOST_WORDS = 20;
+    /** The maximum number of tokens that the model appends to the prefix. */
+    private static final int MAX_SUFFIX_TOKENS = 20;
 
-    /** Long enough that who computes wrongly says something else; honest machines still agree. */
-    private static final int LEAST_ANSWER = 12;
+    /** Long enough for a faulty worker to diverge, yet short enough for honest workers to agree. */
+    private static final int MIN_COMPLETION_TOKENS = 12;
 
-    private static final int MOST_ANSWER = 28;
+    private static final int MAX_COMPLETION_TOKENS = 28;
 
-    private static final int MOST_CHARS = 400;
+    private static final int MAX_PROMPT_CHARS = 400;
 
-    private final ProbeRunner asker;
+    private final ProbeRunner probes;
     private final RandomGenerator random;
 
-    ProbeGenerator(ProbeRunner asker, RandomGenerator random) {
-        this.asker = asker;
+    ProbeGenerator(ProbeRunner probes, RandomGenerator random) {
+        this.probes = probes;
         this.random = random;
     }
 
-    /** A question to a model. */
-    ProbeRequest write(String modelId) throws InterruptedException {
-        String opening = OPENINGS.get(random.nextInt(OPENINGS.size()));
+    ProbeRequest generate(String modelId) throws InterruptedException {
+        String prefix = PROMPT_PREFIXES.get(random.nextInt(PROMPT_PREFIXES.size()));
         long seed = 1 + random.nextLong(Long.MAX_VALUE);
-        int words = 1 + random.nextInt(MOST_WORDS);
-        ProbeRequest wording = new ProbeRequest(modelId, opening, false, words, seed);
+        int suffixTokens = 1 + random.nextInt(MAX_SUFFIX_TOKENS);
+        ProbeRequest suffixRequest = new ProbeRequest(modelId, prefix, false, suffixTokens, seed);
         String text =
-                asker.ask(wording, List.of(), List.of()) instanceof ProbeResult.Completed answer
-                        ? opening + answer.text()
-                        : opening;
+                probes.run(suffixRequest, List.of(), List.of())
+                                instanceof ProbeResult.Completed completed
+                        ? prefix + completed.text()
+                        : prefix;
         return new ProbeRequest(
                 modelId,
-                text.substring(0, Math.min(text.length(), MOST_CHARS)).strip(),
+                text.substring(0, Math.min(text.length(), MAX_PROMPT_CHARS)).strip(),
                 true,
-                random.nextInt(LEAST_ANSWER, MOST_ANSWER + 1),
+                random.nextInt(MIN_COMPLETION_TOKENS, MAX_COMPLETION_TOKENS + 1),
                 0);
     }
 }

@@ -1,13 +1,12 @@
 package coop.sahkar.coordinator.audit;
 
 /**
- * What workers are asked.
+ * A generation request that the coordinator sends to test workers.
  *
  * @param modelId the model
- * @param text what a user says, or the beginning of a text
- * @param chat whether the answer is a reply; otherwise the text goes on
- * @param tokens most tokens of the answer
- * @param seed 0 for the likeliest token each time, which chains must agree on; otherwise tokens are
- *     drawn by it
+ * @param prompt the user message or raw prompt
+ * @param chat true for a chat completion, false for a raw completion
+ * @param maxTokens the maximum number of tokens to generate
+ * @param seed 0 for greedy decoding, on which routes must agree; otherwise the sampling seed
  */
-public record ProbeRequest(String modelId, String text, boolean chat, int tokens, long seed) {}
+public record ProbeRequest(String modelId, String prompt, boolean chat, int maxTokens, long seed) {}

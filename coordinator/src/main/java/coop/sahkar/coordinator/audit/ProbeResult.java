@@ -2,14 +2,14 @@ package coop.sahkar.coordinator.audit;
 
 import java.util.List;
 
-/** What became of a question. */
+/** The result of a probe request. */
 public sealed interface ProbeResult {
     /**
-     * It was answered.
+     * The probe completed.
      *
-     * @param workers whose work it is, in the order of the chain
-     * @param tokens of the answer
-     * @param text the same, as text
+     * @param workers the workers that computed it, in route order
+     * @param tokens the generated token ids
+     * @param text the generated text
      */
     record Completed(List<String> workers, List<Integer> tokens, String text)
             implements ProbeResult {
@@ -19,9 +19,9 @@ public sealed interface ProbeResult {
         }
     }
 
-    /** The workers that are left do not hold the whole model. */
+    /** The eligible workers do not hold all layers of the model. */
     record NoRoute() implements ProbeResult {}
 
-    /** There was no answer: workers are busy, or one was lost. */
-    record Failed(String why) implements ProbeResult {}
+    /** The probe did not complete: workers were busy, or one was lost. */
+    record Failed(String reason) implements ProbeResult {}
 }

@@ -2,15 +2,15 @@ package coop.sahkar.coordinator.audit;
 
 import java.util.Collection;
 
-/** Puts questions to chains of workers. */
+/** Runs probe requests on routes of workers. */
 @FunctionalInterface
 public interface ProbeRunner {
     /**
-     * Asks and waits for the whole answer, not for ever.
+     * Runs a probe and waits, with a timeout, for the full completion.
      *
-     * @param avoid workers that take no part
-     * @param prefer workers that take part where they can
+     * @param avoid workers that must not be in the route
+     * @param prefer workers to include in the route where possible
      */
-    ProbeResult ask(ProbeRequest question, Collection<String> avoid, Collection<String> prefer)
+    ProbeResult run(ProbeRequest probe, Collection<String> avoid, Collection<String> prefer)
             throws InterruptedException;
 }

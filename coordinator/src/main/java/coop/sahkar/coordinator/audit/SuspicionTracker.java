@@ -9,114 +9,118 @@ import java.util.SortedSet;
 import java.util.TreeMap;
 
 /**
- * What trials came to, worker by worker, and whose turn is next. Honest machines round differently,
- * so that one answer in fifty or so turns at two words that are nearly even: no single trial proves
- * anything. Each that a worker loses adds to its suspicion, each that it passes takes a little off
- * (Page's cumulative sum). Who is always wrong is found after {@value #TRIALS_TO_LOSE} trials, who
- * is wrong half of the time after a hundred or so; of honest workers that differ in one answer of
- * twenty, one excursion in a hundred million ends so. Pure.
+ * Tracks a suspicion score per worker and selects the next worker to audit. Pure.
+ *
+ * <p>Honest machines round differently, so about one completion in fifty diverges where two tokens
+ * are nearly tied; no single trial proves anything. Each failed trial raises a worker's score and
+ * each passed trial lowers it a little (Page's CUSUM). A worker that is always wrong is detected
+ * after {@value #FAILURES_TO_EXCLUDE} trials, and one that is wrong half of the time after about a
+ * hundred. For an honest worker that diverges in one of twenty trials, one excursion in a hundred
+ * million reaches the threshold.
  */
 final class SuspicionTracker {
-    /** Trials lost in a row that prove a worker wrong. */
-    static final int TRIALS_TO_LOSE = 8;
+    /** The number of consecutive failed trials that proves a worker faulty. */
+    static final int FAILURES_TO_EXCLUDE = 8;
 
-    /** A trial lost weighs as much as so many passed. */
-    private static final int LOSS = 3;
+    /** One failed trial offsets this many passed ones. */
+    private static final int FAILURE_WEIGHT = 3;
 
-    /** Workers that are remembered; as many as a pool knows. */
-    private static final int MOST = Transition.MAX_WORKERS;
+    /** The maximum number of tracked workers; the same as the pool's limit. */
+    private static final int MAX_WORKERS = Transition.MAX_WORKERS;
 
-    private final NavigableMap<String, Score> standings = new TreeMap<>();
+    private final NavigableMap<String, Score> scores = new TreeMap<>();
     private long turn;
 
     /**
-     * How a worker stands.
+     * A worker's audit record.
      *
-     * @param suspicion 0 for none
-     * @param lost trials that it lost since it was last free of suspicion
-     * @param tried trials that came to something since then
-     * @param turn when it was last looked at; grows
+     * @param suspicion the CUSUM score; 0 if not under suspicion
+     * @param failedTrials failed trials since the score was last 0
+     * @param conclusiveTrials conclusive trials since then
+     * @param turn the sequence number of its last audit
      */
-    record Score(int suspicion, int lost, int tried, long turn) {
+    record Score(int suspicion, int failedTrials, int conclusiveTrials, long turn) {
         private static final Score NONE = new Score(0, 0, 0, 0);
 
-        /** Whether it is wrong beyond doubt. */
-        boolean guilty() {
-            return suspicion >= TRIALS_TO_LOSE * LOSS;
+        /** Returns whether the score has reached the exclusion threshold. */
+        boolean isFaulty() {
+            return suspicion >= FAILURES_TO_EXCLUDE * FAILURE_WEIGHT;
         }
     }
 
-    /** How a worker stands. */
-    Score of(String worker) {
-        return standings.getOrDefault(worker, Score.NONE);
+    Score scoreOf(String worker) {
+        return scores.getOrDefault(worker, Score.NONE);
     }
 
-    /** Takes in what a trial of a worker found. */
-    void heard(String worker, TrialResult finding) {
-        Score before = of(worker);
+    /** Updates the scores with the result of a worker's trial. */
+    void record(String worker, TrialResult result) {
+        Score before = scoreOf(worker);
         turn++;
         put(
                 worker,
-                switch (finding) {
+                switch (result) {
                     case TrialResult.Outvoted() ->
                             new Score(
-                                    before.suspicion() + LOSS,
-                                    before.lost() + 1,
-                                    before.tried() + 1,
+                                    before.suspicion() + FAILURE_WEIGHT,
+                                    before.failedTrials() + 1,
+                                    before.conclusiveTrials() + 1,
                                     turn);
                     case TrialResult.Agreed() when before.suspicion() <= 1 ->
                             new Score(0, 0, 0, turn);
                     case TrialResult.Agreed() ->
                             new Score(
                                     before.suspicion() - 1,
-                                    before.lost(),
-                                    before.tried() + 1,
+                                    before.failedTrials(),
+                                    before.conclusiveTrials() + 1,
                                     turn);
                     case TrialResult.OthersSuspected(var others) -> {
-                        others.forEach(this::doubt);
-                        yield seen(before);
+                        others.forEach(this::markSuspect);
+                        yield markVisited(before);
                     }
-                    case TrialResult.Inconclusive(var _) -> seen(before);
+                    case TrialResult.Inconclusive(var _) -> markVisited(before);
                 });
     }
 
-    private Score seen(Score before) {
-        return new Score(before.suspicion(), before.lost(), before.tried(), turn);
+    private Score markVisited(Score before) {
+        return new Score(
+                before.suspicion(), before.failedTrials(), before.conclusiveTrials(), turn);
     }
 
-    /** It is to be looked at soon; that alone proves nothing. */
-    private void doubt(String worker) {
-        Score now = of(worker);
-        if (now.suspicion() == 0) {
-            put(worker, new Score(1, now.lost(), now.tried(), now.turn()));
+    /** Gives the worker a minimal score, so that it is audited soon. */
+    private void markSuspect(String worker) {
+        Score current = scoreOf(worker);
+        if (current.suspicion() == 0) {
+            put(
+                    worker,
+                    new Score(
+                            1, current.failedTrials(), current.conclusiveTrials(), current.turn()));
         }
     }
 
-    private void put(String worker, Score standing) {
-        standings.put(worker, standing);
-        if (standings.size() > MOST) {
-            standings.entrySet().stream()
+    private void put(String worker, Score score) {
+        scores.put(worker, score);
+        if (scores.size() > MAX_WORKERS) {
+            scores.entrySet().stream()
                     .min(Comparator.comparingLong(entry -> entry.getValue().turn()))
                     .map(Map.Entry::getKey)
-                    .ifPresent(standings::remove);
+                    .ifPresent(scores::remove);
         }
     }
 
-    /** Whether one of them is under suspicion. */
-    boolean any(SortedSet<String> workers) {
-        return workers.stream().anyMatch(worker -> of(worker).suspicion() > 0);
+    boolean anySuspect(SortedSet<String> workers) {
+        return workers.stream().anyMatch(worker -> scoreOf(worker).suspicion() > 0);
     }
 
-    /** Whose turn it is: suspects and others alternate, each time the one not looked at longest. */
-    Optional<String> next(SortedSet<String> workers) {
-        boolean suspects = turn % 2 == 0 && any(workers);
+    /** Selects the least recently audited worker; every second turn is reserved for suspects. */
+    Optional<String> nextToAudit(SortedSet<String> workers) {
+        boolean suspectsOnly = turn % 2 == 0 && anySuspect(workers);
         return workers.stream()
-                .filter(worker -> !suspects || of(worker).suspicion() > 0)
-                .min(Comparator.comparingLong(worker -> of(worker).turn()));
+                .filter(worker -> !suspectsOnly || scoreOf(worker).suspicion() > 0)
+                .min(Comparator.comparingLong(worker -> scoreOf(worker).turn()));
     }
 
-    /** A worker begins anew. */
+    /** Resets a worker's record. */
     void forget(String worker) {
-        standings.remove(worker);
+        scores.remove(worker);
     }
 }

@@ -2,18 +2,18 @@ package coop.sahkar.coordinator.audit;
 
 import java.util.Set;
 
-/** What one trial found of a worker. */
+/** The result of one audit trial of a worker. */
 sealed interface TrialResult {
-    /** Another chain without it says the same. */
+    /** A route without the worker produced the same output. */
     record Agreed() implements TrialResult {}
 
-    /** Chains without it all say the same, and it says something else. */
+    /** The routes without the worker agree with each other, and the worker's output differs. */
     record Outvoted() implements TrialResult {}
 
     /**
-     * Some of those who took its place stand alone with their answer.
+     * The output of the worker's replacements was the outlier.
      *
-     * @param others they
+     * @param others those replacement workers
      */
     record OthersSuspected(Set<String> others) implements TrialResult {
         public OthersSuspected {
@@ -22,9 +22,9 @@ sealed interface TrialResult {
     }
 
     /**
-     * Nothing was found.
+     * The trial proved nothing.
      *
-     * @param why in a sentence
+     * @param reason a message for operators
      */
-    record Inconclusive(String why) implements TrialResult {}
+    record Inconclusive(String reason) implements TrialResult {}
 }

@@ -1,7 +1,7 @@
 /**
- * Finds workers that compute wrongly, be it for broken memory or on purpose: the same question is
- * put to chains with and without one worker, as any user would ask it, and the answers are
- * compared. Which it is cannot be told from outside, and does not matter.
+ * Detects workers that compute wrong results, whether from faulty memory or on purpose. The same
+ * prompt is sent, like any user request, to routes with and without one worker, and the outputs are
+ * compared. The cause cannot be determined from outside, and does not matter.
  */
 @NullMarked
 package coop.sahkar.coordinator.audit;

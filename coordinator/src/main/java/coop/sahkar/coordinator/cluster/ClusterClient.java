@@ -17,22 +17,29 @@ import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Where a coordinator that wants to join knocks: the gateway of one that is a member. */
+/**
+ * A client for another coordinator's Cluster service, used to query its Raft group and to join it.
+ */
 public final class ClusterClient {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterClient.class);
-    private static final int LOOK_SECONDS = 10;
-    private static final int JOIN_SECONDS = 60;
+    private static final int QUERY_TIMEOUT_SECONDS = 10;
+    private static final int JOIN_TIMEOUT_SECONDS = 60;
 
-    /** A member on a busy machine can take longer, and goes on meanwhile. */
-    private static final int TRIES = 3;
+    /**
+     * Timeouts are retried: a member on a busy machine may take longer, and keeps working on the
+     * request.
+     */
+    private static final int MAX_ATTEMPTS = 3;
 
     private final String gateway;
     private final Transport transport;
     private final Time time;
 
     /**
-     * @param gateway {@code host:port}
-     * @param transport how it is dialled
+     * Creates the client.
+     *
+     * @param gateway the member's {@code host:port}
+     * @param transport plaintext or TLS
      */
     public ClusterClient(String gateway, Transport transport, Time time) {
         this.gateway = gateway;
@@ -41,41 +48,46 @@ public final class ClusterClient {
     }
 
     /**
-     * The group behind it.
+     * Queries the member's Raft group.
      *
-     * @throws CoordinatorException in a sentence, if nobody is there
+     * @throws CoordinatorException if the member does not respond
      */
     public GroupReply group() {
-        return call(LOOK_SECONDS, ClusterClient::group);
+        return call(QUERY_TIMEOUT_SECONDS, ClusterClient::group);
     }
 
     private static GroupReply group(ClusterGrpc.ClusterBlockingStub stub) {
         return stub.group(GroupRequest.getDefaultInstance());
     }
 
-    /** The same for one that wants to join it, and waits for a busy machine. */
-    public GroupReply groupToJoin() {
-        return patiently(LOOK_SECONDS, ClusterClient::group);
+    /** Queries the Raft group before joining it, retrying on timeouts. */
+    public GroupReply groupWithRetries() {
+        return callWithRetries(QUERY_TIMEOUT_SECONDS, ClusterClient::group);
     }
 
     /**
-     * Asks to be taken in; the log must be listening. Returns when it is a member.
+     * Requests membership and returns once it is granted. The local Raft server must already be
+     * listening.
      *
-     * @throws CoordinatorException in a sentence, if it is not let in
+     * @throws CoordinatorException if the request fails or is rejected
      */
-    public void join(String id, String raft, int knowsLevel) {
+    public void join(String id, String raftEndpoint, int supportedLevel) {
         JoinRequest request =
-                JoinRequest.newBuilder().setId(id).setRaft(raft).setKnowsLevel(knowsLevel).build();
-        patiently(JOIN_SECONDS, stub -> stub.join(request));
+                JoinRequest.newBuilder()
+                        .setId(id)
+                        .setRaft(raftEndpoint)
+                        .setKnowsLevel(supportedLevel)
+                        .build();
+        callWithRetries(JOIN_TIMEOUT_SECONDS, stub -> stub.join(request));
     }
 
-    private GroupReply patiently(
-            int seconds, Function<ClusterGrpc.ClusterBlockingStub, GroupReply> what) {
+    private GroupReply callWithRetries(
+            int timeoutSeconds, Function<ClusterGrpc.ClusterBlockingStub, GroupReply> rpc) {
         for (int i = 1; ; i++) {
             try {
-                return call(seconds, what);
+                return call(timeoutSeconds, rpc);
             } catch (CoordinatorException e) {
-                if (i == TRIES || !tookTooLong(e)) {
+                if (i == MAX_ATTEMPTS || !isTimeout(e)) {
                     throw e;
                 }
                 LOG.info("{} has not answered yet, and is asked again", gateway);
@@ -83,19 +95,19 @@ public final class ClusterClient {
         }
     }
 
-    private static boolean tookTooLong(CoordinatorException e) {
-        return e.getCause() instanceof StatusRuntimeException said
-                && said.getStatus().getCode() == Status.Code.DEADLINE_EXCEEDED;
+    private static boolean isTimeout(CoordinatorException e) {
+        return e.getCause() instanceof StatusRuntimeException cause
+                && cause.getStatus().getCode() == Status.Code.DEADLINE_EXCEEDED;
     }
 
     private GroupReply call(
-            int seconds, Function<ClusterGrpc.ClusterBlockingStub, GroupReply> what) {
+            int timeoutSeconds, Function<ClusterGrpc.ClusterBlockingStub, GroupReply> rpc) {
         ManagedChannel channel =
                 transport.to(gateway, PeerRule.COORDINATOR).proxyDetector(_ -> null).build();
         try {
-            return what.apply(
+            return rpc.apply(
                     ClusterGrpc.newBlockingStub(channel)
-                            .withDeadlineAfter(time.stretch(seconds), TimeUnit.SECONDS));
+                            .withDeadlineAfter(time.stretch(timeoutSeconds), TimeUnit.SECONDS));
         } catch (StatusRuntimeException e) {
             throw new CoordinatorException(
                     e.getStatus().getCode() == Status.Code.UNAVAILABLE

@@ -24,73 +24,78 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sees to it that what the replicated state says of coordinators is so: this one announces itself;
- * the leader forgets those that vote no more, and raises the feature level when all know a higher
- * one. Looks again and again, so whatever was interrupted is done the next time. One thread owns
- * it.
+ * Keeps the coordinator records in the replicated state up to date. Every coordinator announces
+ * itself; the leader also removes the records of former voters, and raises the feature level once
+ * all members support a higher one. It reconciles periodically, so interrupted work is finished on
+ * the next tick. Confined to one thread.
  */
 public final class ClusterMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterMonitor.class);
-    private static final int LOOK_MILLIS = 500;
-    private static final int CLOSE_MILLIS = 1_000;
+    private static final int TICK_MILLIS = 500;
+    private static final int CLOSE_TIMEOUT_MILLIS = 1_000;
 
     private final String id;
     private final RatisLog log;
-    private final Consumer<Boolean> alone;
+    private final Consumer<Boolean> onAloneChanged;
     private final CompletableFuture<String> removed = new CompletableFuture<>();
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService scheduler;
     private volatile @Nullable CoordinatorRecord self;
-    private volatile boolean asked;
+    private volatile boolean explicitAddress;
     private boolean warned;
     private @Nullable Boolean wasAlone;
     private boolean wasMember;
 
     /**
-     * @param alone is told whether this coordinator is the only member, whenever that changes
+     * Creates the monitor without starting it.
+     *
+     * @param onAloneChanged notified whenever this coordinator becomes or ceases to be the only
+     *     member
      */
-    public ClusterMonitor(String id, RatisLog log, Consumer<Boolean> alone, Time time) {
+    public ClusterMonitor(String id, RatisLog log, Consumer<Boolean> onAloneChanged, Time time) {
         this.id = id;
         this.log = log;
-        this.alone = alone;
-        this.thread = time.newScheduler("sahkar-cluster");
-        var _ = log.dismissed().thenRun(this::noteRemoved);
+        this.onAloneChanged = onAloneChanged;
+        this.scheduler = time.newScheduler("sahkar-cluster");
+        var _ = log.removed().thenRun(this::onRemoved);
     }
 
-    /** Begins to look. */
     public void start() {
         var _ =
-                thread.scheduleWithFixedDelay(
-                        this::look, LOOK_MILLIS, LOOK_MILLIS, TimeUnit.MILLISECONDS);
+                scheduler.scheduleWithFixedDelay(
+                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     /**
-     * What this coordinator says of itself from now on.
+     * Sets the record that this coordinator announces.
      *
-     * @param asked whether its operator wants others to be told just this address
+     * @param explicitAddress whether the operator explicitly chose this address for advertising
      */
-    public void announce(CoordinatorRecord record, boolean asked) {
-        this.asked = asked;
+    public void announce(CoordinatorRecord record, boolean explicitAddress) {
+        this.explicitAddress = explicitAddress;
         self = record;
-        thread.execute(this::look);
+        scheduler.execute(this::tick);
     }
 
-    /** Done, with a sentence, when this coordinator was a member and is none any more. */
+    /**
+     * Returns a future that completes with a message when this coordinator loses its membership.
+     */
     public CompletableFuture<String> removed() {
         return removed.copy();
     }
 
-    private void look() {
+    private void tick() {
         try {
             RaftMembers.View view = log.members().view();
             Set<String> members =
                     view.members().stream()
                             .map(RaftMembers.Member::id)
                             .collect(Collectors.toCollection(TreeSet::new));
-            noteMembers(members);
+            trackMembership(members);
             if (members.contains(id) && !view.leaderId().isEmpty()) {
-                for (Command due : due(members)) {
-                    log.propose(due)
-                            .ifPresent(no -> LOG.warn("{} was refused: {}", due, no.message()));
+                for (Command command : pendingCommands(members)) {
+                    log.propose(command)
+                            .ifPresent(refusal ->
+                                    LOG.warn("{} was refused: {}", command, refusal.message()));
                 }
             }
         } catch (LogUnavailableException e) {
@@ -100,84 +105,87 @@ public final class ClusterMonitor implements AutoCloseable {
         }
     }
 
-    private void noteRemoved() {
+    private void onRemoved() {
         removed.complete("coordinator %s was removed from the pool".formatted(id));
     }
 
-    private void noteMembers(Set<String> members) {
+    private void trackMembership(Set<String> members) {
         boolean member = members.contains(id);
         if (wasMember && !member && !members.isEmpty()) {
-            noteRemoved();
+            onRemoved();
         }
         wasMember = wasMember || member;
-        Boolean now = members.equals(Set.of(id));
-        if (member && !now.equals(wasAlone)) {
-            wasAlone = now;
-            alone.accept(now);
+        Boolean isAlone = members.equals(Set.of(id));
+        if (member && !isAlone.equals(wasAlone)) {
+            wasAlone = isAlone;
+            onAloneChanged.accept(isAlone);
         }
     }
 
-    private List<Command> due(Set<String> members) {
-        List<Command> due = new ArrayList<>();
+    private List<Command> pendingCommands(Set<String> members) {
+        List<Command> commands = new ArrayList<>();
         Cluster cluster = log.state().cluster();
         CoordinatorRecord record = self;
-        CoordinatorRecord known = cluster.coordinators().get(id);
+        CoordinatorRecord stored = cluster.coordinators().get(id);
         if (record != null) {
-            CoordinatorRecord told = asked || members.size() == 1 ? record : told(record, known);
-            warn(record, told);
-            if (!told.equals(known)) {
-                due.add(new AnnounceCoordinator(told));
+            CoordinatorRecord announced =
+                    explicitAddress || members.size() == 1
+                            ? record
+                            : recordToAnnounce(record, stored);
+            warnIfUnreachable(record, announced);
+            if (!announced.equals(stored)) {
+                commands.add(new AnnounceCoordinator(announced));
             }
         }
-        if (log.leads()) {
+        if (log.isLeader()) {
             cluster.coordinators().keySet().stream()
-                    .filter(one -> !members.contains(one))
-                    .forEach(gone -> due.add(new ForgetCoordinator(gone)));
-            boolean allSaid = cluster.coordinators().keySet().containsAll(members);
-            if (allSaid && due.isEmpty() && cluster.knownByAll() > cluster.level()) {
-                due.add(new RaiseLevel(cluster.knownByAll()));
+                    .filter(coordinatorId -> !members.contains(coordinatorId))
+                    .forEach(removedId -> commands.add(new ForgetCoordinator(removedId)));
+            boolean allAnnounced = cluster.coordinators().keySet().containsAll(members);
+            if (allAnnounced && commands.isEmpty() && cluster.commonLevel() > cluster.level()) {
+                commands.add(new RaiseLevel(cluster.commonLevel()));
             }
         }
-        return due;
+        return commands;
     }
 
     /**
-     * What others are told: not that it is reached where each of them finds only itself, if they
-     * know a better address.
+     * Returns the record to announce; a loopback address does not replace a routable one.
      *
-     * @param known what they were told before; null for nothing
+     * @param stored the previously announced record; null if there is none
      */
-    static CoordinatorRecord told(CoordinatorRecord own, @Nullable CoordinatorRecord known) {
-        if (known == null
-                || !LoopbackAddresses.is(own.gateway())
-                || LoopbackAddresses.is(known.gateway())) {
+    static CoordinatorRecord recordToAnnounce(
+            CoordinatorRecord own, @Nullable CoordinatorRecord stored) {
+        if (stored == null
+                || !LoopbackAddresses.isLocalOnly(own.gateway())
+                || LoopbackAddresses.isLocalOnly(stored.gateway())) {
             return own;
         }
         return new CoordinatorRecord(
-                own.id(), known.gateway(), own.knowsLevel(), own.ticketKeyId());
+                own.id(), stored.gateway(), own.supportedLevel(), own.ticketKeyId());
     }
 
-    private void warn(CoordinatorRecord own, CoordinatorRecord told) {
-        if (!warned && !own.equals(told)) {
+    private void warnIfUnreachable(CoordinatorRecord own, CoordinatorRecord announced) {
+        if (!warned && !own.equals(announced)) {
             warned = true;
             LOG.warn(
                     "other machines know this coordinator at {} and cannot reach it at {}: start it with --listen {}",
-                    told.gateway(),
+                    announced.gateway(),
                     own.gateway(),
-                    told.gateway());
+                    announced.gateway());
         }
     }
 
-    /** Lets a proposal that is under way come to its end. */
+    /** Stops the monitor, letting a proposal in progress finish. */
     @Override
     public void close() {
-        thread.shutdown();
+        scheduler.shutdown();
         try {
-            if (!thread.awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
-                thread.shutdownNow();
+            if (!scheduler.awaitTermination(CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)) {
+                scheduler.shutdownNow();
             }
         } catch (InterruptedException e) {
-            thread.shutdownNow();
+            scheduler.shutdownNow();
             Thread.currentThread().interrupt();
         }
     }

@@ -30,35 +30,37 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Who is a coordinator of the pool, asked and changed. Failures are gRPC statuses whose description
- * is the sentence. Calls wait for the log on virtual threads.
+ * The gRPC service for querying and changing the coordinators' Raft membership. Failures are gRPC
+ * statuses with a user-facing description. Calls wait for the log on virtual threads.
  */
 public final class ClusterService extends ClusterGrpc.ClusterImplBase implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterService.class);
-    private static final int PART_BYTES = 1024 * 1024;
+    private static final int BACKUP_CHUNK_BYTES = 1024 * 1024;
 
     private final String coordinatorId;
     private final RatisLog log;
-    private final IntSupplier workers;
-    private final ExecutorService calls = Executors.newVirtualThreadPerTaskExecutor();
+    private final IntSupplier attachedWorkers;
+    private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
 
     /**
-     * @param workers how many are attached to this coordinator
+     * Creates the service.
+     *
+     * @param attachedWorkers supplies the number of workers attached to this coordinator
      */
-    public ClusterService(String coordinatorId, RatisLog log, IntSupplier workers) {
+    public ClusterService(String coordinatorId, RatisLog log, IntSupplier attachedWorkers) {
         this.coordinatorId = coordinatorId;
         this.log = log;
-        this.workers = workers;
+        this.attachedWorkers = attachedWorkers;
     }
 
     @Override
     public void group(GroupRequest request, StreamObserver<GroupReply> out) {
-        answer(out, this::look);
+        respond(out, this::describeGroup);
     }
 
     @Override
     public void join(JoinRequest request, StreamObserver<GroupReply> out) {
-        answer(
+        respond(
                 out,
                 () -> {
                     int level = log.state().cluster().level();
@@ -68,18 +70,18 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
                                 "the pool is at feature level %d and this release knows %d: join with a newer one"
                                         .formatted(level, request.getKnowsLevel()));
                     }
-                    log.members().add(address(request));
+                    log.members().add(parseAddress(request));
                     LOG.info("coordinator {} has joined", request.getId());
-                    return look();
+                    return describeGroup();
                 });
     }
 
-    private static RaftNode.Address address(JoinRequest request) {
+    private static RaftNode.Address parseAddress(JoinRequest request) {
         String raft = request.getRaft();
         int colon = raft.lastIndexOf(':');
-        boolean fits = request.getId().matches("[A-Za-z0-9._-]{1,64}") && colon > 0;
+        boolean valid = request.getId().matches("[A-Za-z0-9._-]{1,64}") && colon > 0;
         try {
-            int port = fits ? Integer.parseInt(raft, colon + 1, raft.length(), 10) : 0;
+            int port = valid ? Integer.parseInt(raft, colon + 1, raft.length(), 10) : 0;
             if (port > 0 && port < 65_536) {
                 String host = raft.substring(0, colon).replace("[", "").replace("]", "");
                 return new RaftNode.Address(request.getId(), host, port);
@@ -93,7 +95,7 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
 
     @Override
     public void remove(RemoveRequest request, StreamObserver<GroupReply> out) {
-        answer(
+        respond(
                 out,
                 () -> {
                     boolean known =
@@ -106,39 +108,41 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
                     }
                     log.members().remove(request.getId());
                     LOG.info("coordinator {} is removed", request.getId());
-                    return look();
+                    return describeGroup();
                 });
     }
 
     @Override
     public void transfer(TransferRequest request, StreamObserver<GroupReply> out) {
-        answer(
+        respond(
                 out,
                 () -> {
-                    log.members().transfer(request.getId());
-                    return look();
+                    log.members().transferLeadership(request.getId());
+                    return describeGroup();
                 });
     }
 
     @Override
     public void backup(BackupRequest request, StreamObserver<BackupPart> observer) {
         var out = (ServerCallStreamObserver<BackupPart>) observer;
-        run(
+        runAsync(
                 out,
                 () -> {
                     byte[] file = PoolBackup.write(log.latest());
-                    for (int at = 0; at < file.length && !out.isCancelled(); at += PART_BYTES) {
-                        int length = Math.min(PART_BYTES, file.length - at);
+                    for (int offset = 0;
+                            offset < file.length && !out.isCancelled();
+                            offset += BACKUP_CHUNK_BYTES) {
+                        int length = Math.min(BACKUP_CHUNK_BYTES, file.length - offset);
                         out.onNext(
                                 BackupPart.newBuilder()
-                                        .setBytes(ByteString.copyFrom(file, at, length))
+                                        .setBytes(ByteString.copyFrom(file, offset, length))
                                         .build());
                     }
                     out.onCompleted();
                 });
     }
 
-    private GroupReply look() {
+    private GroupReply describeGroup() {
         RaftMembers.View view = log.members().view();
         Cluster cluster = log.state().cluster();
         GroupReply.Builder reply =
@@ -148,23 +152,23 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
                         .setLeaderId(view.leaderId())
                         .setTerm(view.term())
                         .setAppliedIndex(view.appliedIndex())
-                        .setWorkers(workers.getAsInt())
+                        .setWorkers(attachedWorkers.getAsInt())
                         .setLevel(cluster.level());
         for (RaftMembers.Member member : view.members()) {
-            CoordinatorRecord said = cluster.coordinators().get(member.id());
+            CoordinatorRecord announced = cluster.coordinators().get(member.id());
             reply.addMembers(
                     GroupMember.newBuilder()
                             .setId(member.id())
                             .setRaft(member.raft())
                             .setCommitIndex(member.commitIndex())
-                            .setGateway(said == null ? "" : said.gateway())
-                            .setKnowsLevel(said == null ? 0 : said.knowsLevel()));
+                            .setGateway(announced == null ? "" : announced.gateway())
+                            .setKnowsLevel(announced == null ? 0 : announced.supportedLevel()));
         }
         return reply.build();
     }
 
-    private void answer(StreamObserver<GroupReply> out, Supplier<GroupReply> call) {
-        run(
+    private void respond(StreamObserver<GroupReply> out, Supplier<GroupReply> call) {
+        runAsync(
                 out,
                 () -> {
                     GroupReply reply = call.get();
@@ -173,15 +177,15 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
                 });
     }
 
-    private void run(StreamObserver<?> out, Runnable call) {
+    private void runAsync(StreamObserver<?> out, Runnable call) {
         try {
-            calls.execute(() -> guard(out, call));
+            executor.execute(() -> runMappingErrors(out, call));
         } catch (RejectedExecutionException e) {
             out.onError(failure(Status.UNAVAILABLE, "this coordinator is shutting down"));
         }
     }
 
-    private static void guard(StreamObserver<?> out, Runnable call) {
+    private static void runMappingErrors(StreamObserver<?> out, Runnable call) {
         try {
             call.run();
         } catch (StatusRuntimeException e) {
@@ -194,12 +198,12 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
         }
     }
 
-    private static StatusRuntimeException failure(Status status, String sentence) {
-        return status.withDescription(sentence).asRuntimeException();
+    private static StatusRuntimeException failure(Status status, String message) {
+        return status.withDescription(message).asRuntimeException();
     }
 
     @Override
     public void close() {
-        calls.shutdownNow();
+        executor.shutdownNow();
     }
 }

@@ -6,35 +6,41 @@ import java.util.List;
 import java.util.Set;
 import java.util.function.Supplier;
 
-/** Where workers reach the coordinators: this one first, then as the others say. */
+/**
+ * Supplies the addresses at which workers reach the coordinators: this one's first, then those that
+ * the others announced.
+ */
 public final class GatewayAddresses implements Supplier<List<String>> {
     private final String id;
-    private final List<String> own;
+    private final List<String> configured;
     private final PoolView pool;
-    private volatile String announced = "";
+    private volatile String boundAddress = "";
 
     /**
-     * @param id of this coordinator
-     * @param own where it is reached, {@code host:port}; empty while only its gateway knows
+     * Creates the supplier.
+     *
+     * @param id this coordinator's id
+     * @param configured its configured {@code host:port} addresses; empty to use the address that
+     *     its gateway binds
      */
-    public GatewayAddresses(String id, List<String> own, PoolView pool) {
+    public GatewayAddresses(String id, List<String> configured, PoolView pool) {
         this.id = id;
-        this.own = List.copyOf(own);
+        this.configured = List.copyOf(configured);
         this.pool = pool;
     }
 
-    /** The gateway is open. */
-    public void announced(String gateway) {
-        announced = gateway;
+    /** Records the gateway's address once it is listening. */
+    public void setBoundAddress(String gateway) {
+        boundAddress = gateway;
     }
 
     @Override
     public List<String> get() {
-        Set<String> all = new LinkedHashSet<>(own);
-        if (all.isEmpty() && !announced.isEmpty()) {
-            all.add(announced);
+        Set<String> all = new LinkedHashSet<>(configured);
+        if (all.isEmpty() && !boundAddress.isEmpty()) {
+            all.add(boundAddress);
         }
-        all.addAll(pool.state().cluster().gatewaysBeside(id).values());
+        all.addAll(pool.state().cluster().gatewaysExcept(id).values());
         return List.copyOf(all);
     }
 }

@@ -11,60 +11,64 @@ import java.util.function.IntSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Has a coordinator lead that workers reach, see {@link LeaderTransferPolicy}. */
+/**
+ * Transfers leadership to a coordinator that the workers can reach; see {@link
+ * LeaderTransferPolicy}.
+ */
 public final class LeaderTransferMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(LeaderTransferMonitor.class);
 
     private final String id;
     private final RatisLog log;
     private final Transport transport;
-    private final IntSupplier here;
+    private final IntSupplier attachedWorkers;
     private final Time time;
-    private final LeaderTransferPolicy choice = new LeaderTransferPolicy();
+    private final LeaderTransferPolicy policy = new LeaderTransferPolicy();
     private final LeaderLoop loop;
 
     /**
-     * @param transport how other coordinators are dialled
-     * @param here how many workers are attached to this one
+     * Creates the monitor without starting it.
+     *
+     * @param transport used to connect to other coordinators
+     * @param attachedWorkers supplies the number of workers attached to this coordinator
      */
     public LeaderTransferMonitor(
-            String id, RatisLog log, Transport transport, IntSupplier here, Time time) {
+            String id, RatisLog log, Transport transport, IntSupplier attachedWorkers, Time time) {
         this.id = id;
         this.log = log;
         this.transport = transport;
-        this.here = here;
+        this.attachedWorkers = attachedWorkers;
         this.time = time;
-        this.loop = new LeaderLoop(log, "sahkar-lead", this::look, time);
+        this.loop = new LeaderLoop(log, "sahkar-lead", this::tick, time);
     }
 
-    /** Begins to look. */
     public void start() {
         loop.start();
     }
 
-    private void look() {
-        int known = log.state().workers().size();
-        choice.look(here.getAsInt(), known, this::others)
+    private void tick() {
+        int registered = log.state().workers().size();
+        policy.tick(attachedWorkers.getAsInt(), registered, this::workersByCoordinator)
                 .ifPresent(better -> {
                     LOG.info("hands the lead to {}, which more workers reach", better);
-                    log.members().transfer(better);
+                    log.members().transferLeadership(better);
                 });
     }
 
-    private SortedMap<String, Integer> others() {
+    private SortedMap<String, Integer> workersByCoordinator() {
         SortedMap<String, Integer> workers = new TreeMap<>();
         log.state()
                 .cluster()
-                .gatewaysBeside(id)
-                .forEach((other, gateway) -> ask(other, gateway, workers));
+                .gatewaysExcept(id)
+                .forEach((other, gateway) -> queryWorkers(other, gateway, workers));
         return workers;
     }
 
-    private void ask(String other, String gateway, SortedMap<String, Integer> workers) {
+    private void queryWorkers(String other, String gateway, SortedMap<String, Integer> workers) {
         try {
             workers.put(other, new ClusterClient(gateway, transport, time).group().getWorkers());
-        } catch (CoordinatorException away) {
-            LOG.debug("{} does not say how many workers it has", other, away);
+        } catch (CoordinatorException unreachable) {
+            LOG.debug("{} does not say how many workers it has", other, unreachable);
         }
     }
 

@@ -7,43 +7,47 @@ import java.util.SortedMap;
 import java.util.function.Supplier;
 
 /**
- * Whether another coordinator should lead. A leader plans with the workers that report to it. One
- * that moved, or that is cut off from them, would take them for lost, whatever they serve.
+ * Decides whether to transfer leadership. The leader plans placement with the workers that report
+ * to it, so a leader that has moved or is partitioned from them would consider them lost, even
+ * though they still serve.
  */
 final class LeaderTransferPolicy {
     /** Workers find a coordinator within seconds of its start. */
-    static final int PATIENT_LOOKS = 5;
-
-    /** So many times more must reach another: two never hand the lead to and fro. */
-    private static final int TIMES_MORE = 2;
-
-    private int looks;
+    static final int GRACE_TICKS = 5;
 
     /**
-     * The leader looks once more.
-     *
-     * @param here workers that are attached to it
-     * @param known workers of the pool
-     * @param others how many are attached to each of the others, by id; asked for only if it
-     *     matters
-     * @return who should lead instead
+     * The other coordinator must have more than this many times the workers, so that leadership
+     * cannot oscillate.
      */
-    Optional<String> look(int here, int known, Supplier<SortedMap<String, Integer>> others) {
-        if (!fewer(here, known)) {
-            looks = 0;
+    private static final int HYSTERESIS_FACTOR = 2;
+
+    private int ticks;
+
+    /**
+     * Runs one check on the leader.
+     *
+     * @param attached the number of workers attached to the leader
+     * @param registered the number of workers registered in the pool
+     * @param others supplies the attached workers per other coordinator; only called when needed
+     * @return the id of the coordinator that should lead instead, if any
+     */
+    Optional<String> tick(
+            int attached, int registered, Supplier<SortedMap<String, Integer>> others) {
+        if (!isFarFewer(attached, registered)) {
+            ticks = 0;
             return Optional.empty();
         }
-        looks++;
-        if (looks % PATIENT_LOOKS != 0) {
+        ticks++;
+        if (ticks % GRACE_TICKS != 0) {
             return Optional.empty();
         }
         return others.get().entrySet().stream()
-                .filter(other -> fewer(here, other.getValue()))
+                .filter(other -> isFarFewer(attached, other.getValue()))
                 .max(Comparator.comparingInt(Map.Entry::getValue))
                 .map(Map.Entry::getKey);
     }
 
-    private static boolean fewer(int here, int there) {
-        return there > 0 && here * TIMES_MORE < there;
+    private static boolean isFarFewer(int attached, int reference) {
+        return reference > 0 && attached * HYSTERESIS_FACTOR < reference;
     }
 }

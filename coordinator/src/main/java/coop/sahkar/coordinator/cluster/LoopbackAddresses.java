@@ -3,16 +3,16 @@ package coop.sahkar.coordinator.cluster;
 import java.net.InetAddress;
 import java.util.Locale;
 
-/** Tells addresses that mean the machine on which they are read. */
+/** Recognizes addresses that refer to the local machine. */
 final class LoopbackAddresses {
     private LoopbackAddresses() {}
 
     /**
-     * Whether an address is of no use to other machines; nobody is asked for names.
+     * Returns whether an address is useless to other machines. Does no DNS lookup.
      *
      * @param endpoint {@code host:port}; empty for none
      */
-    static boolean is(String endpoint) {
+    static boolean isLocalOnly(String endpoint) {
         String host = endpoint.replaceFirst(":\\d*$", "").replaceAll("^\\[|]$", "");
         String name = host.toLowerCase(Locale.ROOT);
         if (name.isEmpty() || name.equals("localhost") || name.endsWith(".localhost")) {
@@ -22,7 +22,7 @@ final class LoopbackAddresses {
             InetAddress address = InetAddress.ofLiteral(host);
             return address.isLoopbackAddress() || address.isAnyLocalAddress();
         } catch (IllegalArgumentException e) {
-            return false; // a name
+            return false; // a host name, not an IP literal
         }
     }
 }

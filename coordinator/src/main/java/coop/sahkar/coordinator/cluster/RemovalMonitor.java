@@ -11,12 +11,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Asks the others, while a coordinator that starts waits for them, whether it is still one of them:
- * one that was removed while it was away would wait for ever.
+ * While a starting coordinator waits to catch up, asks the others whether it is still a member. One
+ * that was removed while it was down would otherwise wait forever.
  */
 public final class RemovalMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RemovalMonitor.class);
-    private static final int LOOK_MILLIS = 2_000;
+    private static final int POLL_MILLIS = 2_000;
 
     private final String id;
     private final String groupId;
@@ -27,8 +27,10 @@ public final class RemovalMonitor implements AutoCloseable {
     private final Thread thread;
 
     /**
-     * @param groupId names the log that it shares
-     * @param pool what it knows of the others
+     * Creates the monitor without starting it.
+     *
+     * @param groupId the Raft group id
+     * @param pool the local state, which lists the other coordinators
      */
     public RemovalMonitor(
             String id, String groupId, PoolView pool, Transport transport, Time time) {
@@ -37,52 +39,58 @@ public final class RemovalMonitor implements AutoCloseable {
         this.pool = pool;
         this.transport = transport;
         this.time = time;
-        this.thread = Thread.ofVirtual().name("sahkar-removal").unstarted(this::look);
+        this.thread = Thread.ofVirtual().name("sahkar-removal").unstarted(this::poll);
     }
 
-    /** Begins to ask. */
+    /** Starts polling; the future completes with a message if this coordinator was removed. */
     public CompletableFuture<String> start() {
         thread.start();
         return removed;
     }
 
-    private void look() {
+    private void poll() {
         try {
             while (!removed.isDone()) {
-                time.sleep(LOOK_MILLIS, TimeUnit.MILLISECONDS);
-                askAll();
+                time.sleep(POLL_MILLIS, TimeUnit.MILLISECONDS);
+                queryAll();
             }
         } catch (InterruptedException e) {
             LOG.debug("nobody needs to know any more", e);
         }
     }
 
-    /** Asks at once; what it came to, in a sentence, or empty if it still belongs to them. */
-    public String verdict() {
+    /**
+     * Queries the others immediately and returns the removal message; empty if no removal was
+     * found.
+     */
+    public String checkNow() {
         if (!removed.isDone()) {
-            askAll();
+            queryAll();
         }
         return removed.getNow("");
     }
 
-    private void askAll() {
-        pool.state().cluster().gatewaysBeside(id).values().forEach(this::ask);
+    private void queryAll() {
+        pool.state().cluster().gatewaysExcept(id).values().forEach(this::query);
     }
 
-    private void ask(String gateway) {
+    private void query(String gateway) {
         try {
-            if (without(new ClusterClient(gateway, transport, time).group(), groupId, id)) {
+            if (excludes(new ClusterClient(gateway, transport, time).group(), groupId, id)) {
                 removed.complete(
                         "coordinator %s was removed from the pool; to take part again, join it anew: 'sahkar coordinator join %s' with an empty --data"
                                 .formatted(id, gateway));
             }
-        } catch (CoordinatorException away) {
-            LOG.debug("{} does not say who is a coordinator", gateway, away);
+        } catch (CoordinatorException unreachable) {
+            LOG.debug("{} does not say who is a coordinator", gateway, unreachable);
         }
     }
 
-    /** Whether a group is the one that was meant, works, and does without a coordinator. */
-    static boolean without(GroupReply group, String groupId, String id) {
+    /**
+     * Returns whether the reply is from the expected group, which has a leader and does not list
+     * the coordinator.
+     */
+    static boolean excludes(GroupReply group, String groupId, String id) {
         return group.getGroupId().equals(groupId)
                 && !group.getLeaderId().isEmpty()
                 && group.getMembersCount() > 0

@@ -1,5 +1,6 @@
 /**
- * The coordinators as a group: who is one, who joins, who leaves, and copies of what they share.
+ * The coordinators' Raft group: membership, joining, removal, leadership transfer and backups of
+ * the replicated state.
  */
 @NullMarked
 package coop.sahkar.coordinator.cluster;

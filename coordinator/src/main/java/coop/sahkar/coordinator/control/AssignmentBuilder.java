@@ -22,74 +22,78 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What workers should hold, as the placement in force says it, and where they can fetch that. Pure;
- * for one thread.
+ * Builds each worker's assignment from the current placement: the shards to hold and the sources to
+ * fetch them from. Pure; not thread-safe.
  */
 final class AssignmentBuilder {
-    /** Peers named as sources of one shard or draft model, besides the published sources. */
+    /**
+     * The maximum number of peer sources per shard or draft model, in addition to the published
+     * sources.
+     */
     private static final int MAX_PEERS = 8;
 
-    private static final String SCHEME = "sahkar://";
+    private static final String PEER_SCHEME = "sahkar://";
 
     private final PoolState state;
     private final SortedMap<String, WorkerPresence> presence;
     private @Nullable ModelHolders holders;
 
-    /** At one moment. */
+    /** Creates a builder for one snapshot of the state and the workers. */
     AssignmentBuilder(PoolState state, SortedMap<String, WorkerPresence> presence) {
         this.state = state;
         this.presence = presence;
     }
 
-    /** Looked up only when a worker has something to fetch, or on its disk. */
+    /** Computed lazily: only needed if a worker has something to fetch or has shards on disk. */
     private ModelHolders holders() {
-        ModelHolders known = holders;
-        if (known == null) {
-            known = new ModelHolders(state, presence.values());
-            holders = known;
+        ModelHolders cached = holders;
+        if (cached == null) {
+            cached = new ModelHolders(state, presence.values());
+            holders = cached;
         }
-        return known;
+        return cached;
     }
 
     Assignment of(String workerId) {
         Assignment.Builder assignment =
                 Assignment.newBuilder()
                         .setGeneration(state.placement().generation())
-                        .addAllTicketKeys(keys(state));
+                        .addAllTicketKeys(ticketKeys(state));
         shards(workerId).forEach(assignment::addShards);
         lastCopies(workerId).forEach(assignment::addLastCopies);
         return assignment.build();
     }
 
     /**
-     * What lies on a worker's disk and has blocks that nobody else who is here has. What can be
-     * fetched from the web is no loss.
+     * Returns the shards on a worker's disk with blocks that no other present worker has. Models
+     * with a web source are ignored, since they can be fetched again.
      */
     private List<coop.sahkar.proto.v1.HeldShard> lastCopies(String workerId) {
         WorkerPresence self = presence.get(workerId);
-        List<coop.sahkar.proto.v1.HeldShard> last = new ArrayList<>();
-        for (HeldShard held : self == null ? List.<HeldShard>of() : self.held()) {
+        List<coop.sahkar.proto.v1.HeldShard> copies = new ArrayList<>();
+        for (HeldShard held : self == null ? List.<HeldShard>of() : self.onDisk()) {
             ModelRecord model = state.models().get(held.modelId());
             if (model != null
-                    && model.sources().stream().noneMatch(ModelRecord::onTheWeb)
+                    && model.sources().stream().noneMatch(ModelRecord::isWebSource)
                     && holders().isLastCopy(held)) {
-                last.add(
+                copies.add(
                         coop.sahkar.proto.v1.HeldShard.newBuilder()
                                 .setModelId(held.modelId())
                                 .setSpan(Wire.toWire(held.span()))
                                 .build());
             }
         }
-        return last;
+        return copies;
     }
 
     /**
-     * The same to one that is about to leave: where its part of a model cannot be replaced, the
-     * placement keeps it for its return, but it need not wait.
+     * Adjusts the assignment of a worker that is about to leave. The placement keeps an
+     * irreplaceable shard for the worker's return, but the worker need not wait for a replacement,
+     * so the shard is omitted.
      *
-     * @param replaceable whether a model, by id, is whole without those that leave
+     * @param replaceable whether a model, by id, is complete without the leaving workers
      */
-    static Assignment ofLeaver(Assignment assignment, Predicate<String> replaceable) {
+    static Assignment forLeavingWorker(Assignment assignment, Predicate<String> replaceable) {
         return assignment.toBuilder()
                 .clearShards()
                 .addAllShards(
@@ -111,9 +115,9 @@ final class AssignmentBuilder {
     }
 
     /**
-     * One shard with its sources. No workers are among them where it is served already, or where
-     * the draft model guesses already: it needs no source, and naming them would make every change
-     * elsewhere a new assignment here.
+     * Builds one shard with its sources. Peers are omitted if the shard or draft model is already
+     * loaded: it needs no source, and listing peers would turn every change elsewhere into a new
+     * assignment for this worker.
      */
     private coop.sahkar.proto.v1.AssignedShard shard(
             String workerId, AssignedShard shard, ModelRecord model) {
@@ -125,57 +129,64 @@ final class AssignmentBuilder {
                         .addAllSources(model.sources())
                         .setKvCells(shard.kvCells());
         if (self == null || !holds(self, model.id(), shard.span(), true)) {
-            assigned.addAllSources(peers(workerId, model.id(), shard.span()));
+            assigned.addAllSources(peerSources(workerId, model.id(), shard.span()));
         }
         ModelRecord draft = state.models().get(model.draftModelId());
         if (draft != null && shard.span().isHead()) {
-            AssignedDraft.Builder beside =
+            AssignedDraft.Builder assignedDraft =
                     AssignedDraft.newBuilder()
                             .setModelId(draft.id())
                             .addAllSources(draft.sources());
-            if (self == null || !guesses(self, shard, draft.id())) {
-                Span whole = new Span(0, draft.manifest().blockCount());
-                beside.addAllSources(peers(workerId, draft.id(), whole));
+            if (self == null || !runsDraftModel(self, shard, draft.id())) {
+                Span allBlocks = new Span(0, draft.manifest().blockCount());
+                assignedDraft.addAllSources(peerSources(workerId, draft.id(), allBlocks));
             }
-            assigned.setDraft(beside);
+            assigned.setDraft(assignedDraft);
         }
         return assigned.build();
     }
 
-    /** Workers that hold tensors of a span, as sources; those that are reached directly first. */
-    private List<String> peers(String workerId, String modelId, Span span) {
+    /**
+     * Returns the source URLs of workers that hold tensors of a span, directly reachable ones
+     * first.
+     */
+    private List<String> peerSources(String workerId, String modelId, Span span) {
         return Stream.of(Reach.DIRECT, Reach.RELAYED)
                 .flatMap(reach ->
                         holders().of(modelId).stream().filter(peer -> peer.reach() == reach))
                 .filter(peer -> !peer.workerId().equals(workerId))
                 .filter(peer -> holds(peer, modelId, span, false))
                 .limit(MAX_PEERS)
-                .map(this::source)
+                .map(this::sourceUrl)
                 .toList();
     }
 
-    private String source(WorkerPresence worker) {
+    private String sourceUrl(WorkerPresence worker) {
         WorkerRecord record = state.workers().get(worker.workerId());
         return worker.reach() == Reach.DIRECT && record != null
-                ? SCHEME + record.endpoint()
-                : SCHEME + worker.relayEndpoint();
+                ? PEER_SCHEME + record.endpoint()
+                : PEER_SCHEME + worker.relayEndpoint();
     }
 
-    /** Whether a worker is told to fetch from another, through this coordinator's relay. */
-    boolean namesRelayed(String workerId, String sourceId) {
+    /**
+     * Returns whether a worker's assignment lists the other as a source through this coordinator's
+     * relay.
+     */
+    boolean hasRelayedSource(String workerId, String sourceId) {
         WorkerPresence source = presence.get(sourceId);
         if (source == null || source.reach() != Reach.RELAYED) {
             return false;
         }
-        String relayed = SCHEME + source.relayEndpoint();
+        String relayed = PEER_SCHEME + source.relayEndpoint();
         return shards(workerId).stream()
                 .anyMatch(s ->
                         s.getSourcesList().contains(relayed)
                                 || s.getDraft().getSourcesList().contains(relayed));
     }
 
-    /** Whether a draft model guesses already for a head, as its worker reports. */
-    private static boolean guesses(WorkerPresence worker, AssignedShard head, String draftId) {
+    /** Returns whether the worker reports the draft model as loaded for this head shard. */
+    private static boolean runsDraftModel(
+            WorkerPresence worker, AssignedShard head, String draftId) {
         return worker.shards().stream()
                 .anyMatch(shard ->
                         shard.modelId().equals(head.modelId())
@@ -184,22 +195,23 @@ final class AssignmentBuilder {
     }
 
     private static boolean holds(
-            WorkerPresence worker, String modelId, Span span, boolean exactly) {
+            WorkerPresence worker, String modelId, Span span, boolean servesExactSpan) {
         for (ShardStatus shard : worker.shards()) {
-            boolean fits = exactly ? shard.span().equals(span) : shard.span().overlaps(span);
-            if (shard.serving() && shard.modelId().equals(modelId) && fits) {
+            boolean matches =
+                    servesExactSpan ? shard.span().equals(span) : shard.span().overlaps(span);
+            if (shard.serving() && shard.modelId().equals(modelId) && matches) {
                 return true;
             }
         }
-        return !exactly && hasOnDisk(worker, modelId, span);
+        return !servesExactSpan && hasOnDisk(worker, modelId, span);
     }
 
     private static boolean hasOnDisk(WorkerPresence worker, String modelId, Span span) {
-        return worker.held().stream()
+        return worker.onDisk().stream()
                 .anyMatch(held -> held.modelId().equals(modelId) && held.span().overlaps(span));
     }
 
-    static List<TicketKey> keys(PoolState state) {
+    static List<TicketKey> ticketKeys(PoolState state) {
         return state.ticketKeys().values().stream()
                 .map(k ->
                         TicketKey.newBuilder()

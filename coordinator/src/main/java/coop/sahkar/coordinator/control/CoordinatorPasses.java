@@ -12,25 +12,24 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How coordinators prove to each other that they are of one pool: a time, signed with the key that
- * signs their tickets, whose public half is in the replicated state. Good for a minute, so that one
- * signature serves many calls. Thread-safe.
+ * Issues and verifies the passes with which coordinators prove that they belong to the same pool. A
+ * pass is an expiry time signed with the ticket key, whose public key is in the replicated state.
+ * It is valid for a minute, so that one signature covers many calls. Thread-safe.
  */
 final class CoordinatorPasses {
     private static final String ALGORITHM = "Ed25519";
-    private static final String WHAT = "sahkar-coordinator-pass";
+    private static final String DOMAIN_SEPARATOR = "sahkar-coordinator-pass";
 
-    /** How long a pass is good, and at most may say to be. */
-    private static final long LIFE_MILLIS = 60_000;
+    /** The lifetime of a pass, and the longest that a received pass may claim. */
+    private static final long TTL_MILLIS = 60_000;
 
-    /** How far clocks of coordinators may be apart. */
-    private static final long CLOCK_MILLIS = 60_000;
+    private static final long MAX_CLOCK_SKEW_MILLIS = 60_000;
 
     private final PoolView pool;
     private final TicketSigner signer;
     private final LongSupplier unixMillis;
-    private @Nullable CoordinatorPass own;
-    private volatile CoordinatorPass lastGood = CoordinatorPass.getDefaultInstance();
+    private @Nullable CoordinatorPass cached;
+    private volatile CoordinatorPass lastVerified = CoordinatorPass.getDefaultInstance();
 
     CoordinatorPasses(PoolView pool, TicketSigner signer, LongSupplier unixMillis) {
         this.pool = pool;
@@ -38,40 +37,41 @@ final class CoordinatorPasses {
         this.unixMillis = unixMillis;
     }
 
-    /** A pass of this coordinator. */
-    synchronized CoordinatorPass own() {
+    /** Returns this coordinator's pass, renewing it after half of its lifetime. */
+    synchronized CoordinatorPass current() {
         long now = unixMillis.getAsLong();
-        CoordinatorPass pass = own;
-        if (pass == null || pass.getUntilMillis() - now < LIFE_MILLIS / 2) {
-            long until = now + LIFE_MILLIS;
+        CoordinatorPass pass = cached;
+        if (pass == null || pass.getUntilMillis() - now < TTL_MILLIS / 2) {
+            long until = now + TTL_MILLIS;
             pass =
                     CoordinatorPass.newBuilder()
                             .setKeyId(signer.keyId())
                             .setUntilMillis(until)
-                            .setSignature(ByteString.copyFrom(signer.sign(content(until))))
+                            .setSignature(ByteString.copyFrom(signer.sign(signedBytes(until))))
                             .build();
-            own = pass;
+            cached = pass;
         }
         return pass;
     }
 
-    /** Whether a pass is a coordinator's of this pool. */
-    boolean good(CoordinatorPass pass) {
-        long left = pass.getUntilMillis() - unixMillis.getAsLong();
-        if (left < -CLOCK_MILLIS || left > LIFE_MILLIS + CLOCK_MILLIS) {
+    /** Returns whether a pass is current and was signed by a coordinator of this pool. */
+    boolean isValid(CoordinatorPass pass) {
+        long remainingMillis = pass.getUntilMillis() - unixMillis.getAsLong();
+        if (remainingMillis < -MAX_CLOCK_SKEW_MILLIS
+                || remainingMillis > TTL_MILLIS + MAX_CLOCK_SKEW_MILLIS) {
             return false;
         }
-        if (pass.equals(lastGood)) {
+        if (pass.equals(lastVerified)) {
             return pool.state().ticketKeys().containsKey(pass.getKeyId());
         }
-        boolean good = verifies(pass);
-        if (good) {
-            lastGood = pass;
+        boolean valid = verifySignature(pass);
+        if (valid) {
+            lastVerified = pass;
         }
-        return good;
+        return valid;
     }
 
-    private boolean verifies(CoordinatorPass pass) {
+    private boolean verifySignature(CoordinatorPass pass) {
         try {
             PublicKey key = pool.state().ticketKey(pass.getKeyId());
             if (key == null) {
@@ -79,17 +79,17 @@ final class CoordinatorPasses {
             }
             Signature signature = Signature.getInstance(ALGORITHM);
             signature.initVerify(key);
-            signature.update(content(pass.getUntilMillis()));
+            signature.update(signedBytes(pass.getUntilMillis()));
             return signature.verify(pass.getSignature().toByteArray());
-        } catch (GeneralSecurityException | IllegalArgumentException forged) {
+        } catch (GeneralSecurityException | IllegalArgumentException malformed) {
             return false;
         }
     }
 
-    private static byte[] content(long untilMillis) {
-        byte[] what = WHAT.getBytes(StandardCharsets.US_ASCII);
-        return ByteBuffer.allocate(what.length + 1 + Long.BYTES)
-                .put(what)
+    private static byte[] signedBytes(long untilMillis) {
+        byte[] prefix = DOMAIN_SEPARATOR.getBytes(StandardCharsets.US_ASCII);
+        return ByteBuffer.allocate(prefix.length + 1 + Long.BYTES)
+                .put(prefix)
                 .put((byte) 0)
                 .putLong(untilMillis)
                 .array();

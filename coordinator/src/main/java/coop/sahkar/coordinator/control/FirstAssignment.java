@@ -3,24 +3,24 @@ package coop.sahkar.coordinator.control;
 import coop.sahkar.coordinator.placement.PlacementController;
 
 /**
- * When a worker that was just let in is told that it is to hold nothing. One that was away for
- * longer than its lease comes back with shards that the placement in force no longer gives it, and
- * that the next one is likely to give it again: it keeps them until that could have been made.
+ * Decides whether to delay the empty first assignment of a newly admitted worker. A worker that
+ * outlasted its lease returns with shards that the current placement no longer gives it, but that
+ * the next one probably will. The delay lets it keep them until that placement can be adopted.
  * Pure.
  */
 public final class FirstAssignment {
-    /** Time to plan and to adopt a plan. */
-    public static final int HELD_MILLIS = 2 * PlacementController.PATIENCE_MILLIS;
+    /** Enough time to plan and adopt a placement. */
+    public static final int DELAY_MILLIS = 2 * PlacementController.MAX_DEBOUNCE_MILLIS;
 
     private FirstAssignment() {}
 
     /**
-     * Whether a first assignment is to wait.
+     * Returns whether a first assignment should be delayed.
      *
-     * @param empty whether it gives the worker nothing
-     * @param admittedMillis how long ago the worker was let in
+     * @param empty whether it assigns no shards
+     * @param sinceAdmissionMillis the time since the worker was admitted
      */
-    public static boolean waits(boolean empty, long admittedMillis) {
-        return empty && admittedMillis < HELD_MILLIS;
+    public static boolean shouldDelay(boolean empty, long sinceAdmissionMillis) {
+        return empty && sinceAdmissionMillis < DELAY_MILLIS;
     }
 }

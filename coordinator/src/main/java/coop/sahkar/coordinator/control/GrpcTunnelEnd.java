@@ -17,8 +17,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The end of a tunnel at a worker's Carry call. gRPC calls it one call at a time; its answers are
- * written by its tunnel, or, before there is one, by itself.
+ * The end of a relay tunnel that is backed by a worker's Carry call. gRPC invokes its callbacks
+ * serially. Responses are written by the tunnel or, before there is one, by this class.
  */
 final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
     private static final Logger LOG = LoggerFactory.getLogger(GrpcTunnelEnd.class);
@@ -32,49 +32,52 @@ final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
         this.out = out;
     }
 
-    /** Asks for the first message. */
-    void begin() {
+    /** Enables manual flow control and requests the first message. */
+    void start() {
         out.disableAutoRequest();
-        out.setOnReadyHandler(this::outReady);
-        out.setOnCancelHandler(this::gone);
+        out.setOnReadyHandler(this::onOutboundReady);
+        out.setOnCancelHandler(this::onDisconnected);
         out.request(1);
     }
 
     @Override
     public void onNext(RelayChunk chunk) {
-        Tunnel joined = tunnel;
+        Tunnel current = tunnel;
         try {
             switch (chunk.getChunkCase()) {
-                case DIAL -> dial(joined, chunk.getDial());
-                case ANSWER -> answer(joined, chunk.getAnswer());
+                case DIAL -> onDial(current, chunk.getDial());
+                case ANSWER -> onAnswer(current, chunk.getAnswer());
                 case DATA -> {
-                    require(joined != null, "A relayed connection begins with dial or answer.");
-                    if (joined != null) {
-                        joined.received(this, chunk.getData());
+                    require(current != null, "A relayed connection begins with dial or answer.");
+                    if (current != null) {
+                        current.onChunk(this, chunk.getData());
                     }
                 }
                 case CHUNK_NOT_SET -> require(false, "A piece of a relayed connection is empty.");
             }
         } catch (StatusRuntimeException refused) {
-            refuse(joined, refused);
+            refuse(current, refused);
         }
     }
 
-    private void dial(@Nullable Tunnel joined, RelayDial dial) {
-        require(joined == null, "A relayed connection is dialled once.");
-        check(service.stranger(dial.getWorkerId(), dial.getToken()));
-        check(service.right(dial));
-        check(service.desk().connect(dial.getTargetId(), this));
+    private void onDial(@Nullable Tunnel current, RelayDial dial) {
+        require(current == null, "A relayed connection is dialled once.");
+        check(service.authenticate(dial.getWorkerId(), dial.getToken()));
+        check(service.authorize(dial));
+        check(service.relay().connect(dial.getTargetId(), this));
     }
 
-    private void answer(@Nullable Tunnel joined, RelayAnswer answer) {
-        require(joined == null, "A relayed call is taken once.");
-        check(service.stranger(answer.getWorkerId(), answer.getToken()));
-        check(service.desk().answer(answer.getWorkerId(), answer.getCall(), this));
+    private void onAnswer(@Nullable Tunnel current, RelayAnswer answer) {
+        require(current == null, "A relayed call is taken once.");
+        check(service.authenticate(answer.getWorkerId(), answer.getToken()));
+        check(service.relay().acceptCall(answer.getWorkerId(), answer.getCall(), this));
     }
 
-    private static void require(boolean holds, String sentence) {
-        check(holds ? Optional.empty() : Optional.of(Problem.of(Problem.Kind.PROTOCOL, sentence)));
+    private static void require(boolean condition, String message) {
+        check(
+                condition
+                        ? Optional.empty()
+                        : Optional.of(Problem.of(Problem.Kind.PROTOCOL, message)));
     }
 
     private static void check(ConnectResult connection) {
@@ -90,52 +93,52 @@ final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
         });
     }
 
-    private void refuse(@Nullable Tunnel joined, StatusRuntimeException why) {
-        LOG.info("a relayed connection is refused: {}", why.getStatus().getDescription());
-        if (joined == null) {
-            write(() -> out.onError(why));
+    private void refuse(@Nullable Tunnel current, StatusRuntimeException error) {
+        LOG.info("a relayed connection is refused: {}", error.getStatus().getDescription());
+        if (current == null) {
+            writeQuietly(() -> out.onError(error));
         } else {
-            joined.end(
+            current.close(
                     Problem.of(
                             Problem.Kind.PROTOCOL,
-                            String.valueOf(why.getStatus().getDescription())));
+                            String.valueOf(error.getStatus().getDescription())));
         }
     }
 
     @Override
     public void onError(Throwable failure) {
-        gone();
+        onDisconnected();
     }
 
     @Override
     public void onCompleted() {
-        gone();
+        onDisconnected();
     }
 
-    private void gone() {
-        Tunnel joined = tunnel;
-        if (joined == null) {
-            write(out::onCompleted);
+    private void onDisconnected() {
+        Tunnel current = tunnel;
+        if (current == null) {
+            writeQuietly(out::onCompleted);
         } else {
-            joined.end(null);
+            current.close(null);
         }
     }
 
-    private void outReady() {
-        Tunnel joined = tunnel;
-        if (joined != null) {
-            joined.ready(this);
+    private void onOutboundReady() {
+        Tunnel current = tunnel;
+        if (current != null) {
+            current.onReady(this);
         }
     }
 
     @Override
-    public void joins(Tunnel joined) {
-        tunnel = joined;
+    public void bind(Tunnel current) {
+        tunnel = current;
     }
 
     @Override
     public void send(ByteString data) {
-        write(() -> out.onNext(RelayChunk.newBuilder().setData(data).build()));
+        writeQuietly(() -> out.onNext(RelayChunk.newBuilder().setData(data).build()));
     }
 
     @Override
@@ -144,24 +147,24 @@ final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
     }
 
     @Override
-    public void ask() {
+    public void requestChunk() {
         out.request(1);
     }
 
     @Override
-    public void close(@Nullable Problem why) {
-        write(() -> {
-            if (why == null) {
+    public void close(@Nullable Problem error) {
+        writeQuietly(() -> {
+            if (error == null) {
                 out.onCompleted();
             } else {
-                out.onError(RelayService.failure(why));
+                out.onError(RelayService.failure(error));
             }
         });
     }
 
-    private static void write(Runnable what) {
+    private static void writeQuietly(Runnable action) {
         try {
-            what.run();
+            action.run();
         } catch (RuntimeException e) {
             LOG.debug("one end of a relayed connection is gone", e);
         }

@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** What workers are asked to measure, and what they say of it, in words of the wire. */
+/** Converts latency measurement requests and workers' results to and from protobuf. */
 final class LatencyAdapter {
     private LatencyAdapter() {}
 
@@ -31,9 +31,11 @@ final class LatencyAdapter {
     }
 
     /**
-     * @throws IllegalArgumentException in a sentence, if it breaks a bound
+     * Returns the reported latencies in microseconds, by peer id.
+     *
+     * @throws IllegalArgumentException if the report exceeds a limit
      */
-    static SortedMap<String, Integer> read(PeerLatencies latencies) {
+    static SortedMap<String, Integer> fromWire(PeerLatencies latencies) {
         if (latencies.getPeersCount() > Limits.MAX_MEASURED_PEERS) {
             throw new IllegalArgumentException(
                     "a worker lists latencies to %d peers; at most %d are taken"
@@ -45,24 +47,24 @@ final class LatencyAdapter {
                 throw new IllegalArgumentException(
                         "a worker lists a latency to a worker whose name is longer than any");
             }
-            int way = peer.getMicros();
-            micros.put(peer.getWorkerId(), way < 0 ? Integer.MAX_VALUE : way);
+            int latency = peer.getMicros();
+            micros.put(peer.getWorkerId(), latency < 0 ? Integer.MAX_VALUE : latency);
         }
         return micros;
     }
 
-    static List<PeerLatency> write(SortedMap<String, Integer> micros) {
+    static List<PeerLatency> toWire(SortedMap<String, Integer> micros) {
         return micros.entrySet().stream()
-                .map(way ->
+                .map(entry ->
                         PeerLatency.newBuilder()
-                                .setWorkerId(way.getKey())
-                                .setMicros(way.getValue())
+                                .setWorkerId(entry.getKey())
+                                .setMicros(entry.getValue())
                                 .build())
                 .toList();
     }
 
-    /** What is known of one worker's ways, for the status. */
+    /** Returns one worker's known latencies, for the status. */
     static List<PeerLatency> of(LatencyTable latencies, String workerId, long nowMillis) {
-        return write(latencies.of(workerId, nowMillis));
+        return toWire(latencies.of(workerId, nowMillis));
     }
 }

@@ -25,15 +25,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Asks the coordinator that leads for allowances, at the gateways of the pool: the one that led
- * last first, the others in turn. Thread-safe.
+ * Requests rate limit decisions from the leader through the pool's gateways: the last known leader
+ * first, then the others in turn. Thread-safe.
  */
 final class LeaderLimitsClient implements PoolAccountLimiter.LeaderClient, AutoCloseable {
-    /** How long one coordinator may take to answer: a request waits for it. */
-    private static final int ANSWER_MILLIS = 2_000;
+    /** The timeout per coordinator; short, because a user request waits for it. */
+    private static final int RPC_TIMEOUT_MILLIS = 2_000;
 
-    /** When none of them leads, they are left alone for this long. */
-    private static final long PAUSE_MILLIS = 500;
+    /** How long to stop trying after no leader was found. */
+    private static final long BACKOFF_MILLIS = 500;
 
     private static final Logger LOG = LoggerFactory.getLogger(LeaderLimitsClient.class);
 
@@ -43,11 +43,13 @@ final class LeaderLimitsClient implements PoolAccountLimiter.LeaderClient, AutoC
     private final Time time;
     private final Map<String, ManagedChannel> channels = new ConcurrentHashMap<>();
     private volatile String lastLeader = "";
-    private volatile long pausedUntilMillis = Long.MIN_VALUE;
+    private volatile long backoffUntilMillis = Long.MIN_VALUE;
 
     /**
-     * @param transport how they are dialled
-     * @param gateways where the other coordinators of the pool are reached, {@code host:port}
+     * Creates the client.
+     *
+     * @param transport used to connect to other coordinators
+     * @param gateways supplies the {@code host:port} of the pool's other coordinators
      */
     LeaderLimitsClient(
             Transport transport,
@@ -61,17 +63,17 @@ final class LeaderLimitsClient implements PoolAccountLimiter.LeaderClient, AutoC
     }
 
     @Override
-    public CompletableFuture<Optional<LimitDecision>> take(QuotaRequest wish) {
-        CompletableFuture<Optional<LimitDecision>> answer = new CompletableFuture<>();
-        if (time.monotonicMillis() < pausedUntilMillis) {
-            answer.complete(Optional.empty());
+    public CompletableFuture<Optional<LimitDecision>> acquire(QuotaRequest request) {
+        CompletableFuture<Optional<LimitDecision>> result = new CompletableFuture<>();
+        if (time.monotonicMillis() < backoffUntilMillis) {
+            result.complete(Optional.empty());
         } else {
-            ask(wish, inOrder().iterator(), answer);
+            tryNext(request, gatewaysInOrder().iterator(), result);
         }
-        return answer;
+        return result;
     }
 
-    private List<String> inOrder() {
+    private List<String> gatewaysInOrder() {
         List<String> all = new ArrayList<>(gateways.get());
         if (all.remove(lastLeader)) {
             all.addFirst(lastLeader);
@@ -79,37 +81,37 @@ final class LeaderLimitsClient implements PoolAccountLimiter.LeaderClient, AutoC
         return all;
     }
 
-    private void ask(
-            QuotaRequest wish,
-            Iterator<String> rest,
-            CompletableFuture<Optional<LimitDecision>> answer) {
-        if (!rest.hasNext()) {
-            pausedUntilMillis = time.monotonicMillis() + PAUSE_MILLIS;
+    private void tryNext(
+            QuotaRequest request,
+            Iterator<String> remaining,
+            CompletableFuture<Optional<LimitDecision>> result) {
+        if (!remaining.hasNext()) {
+            backoffUntilMillis = time.monotonicMillis() + BACKOFF_MILLIS;
             LOG.debug("no leader answers: limits are counted here for the time being");
-            answer.complete(Optional.empty());
+            result.complete(Optional.empty());
             return;
         }
-        String gateway = rest.next();
+        String gateway = remaining.next();
         stub(gateway)
                 .take(
-                        LimitsAdapter.write(wish, passes.own()),
+                        LimitsAdapter.toWire(request, passes.current()),
                         new UnaryObserver<TakeReply>(reply -> {
                             if (reply.isEmpty() || !reply.get().getLeads()) {
-                                ask(wish, rest, answer);
+                                tryNext(request, remaining, result);
                             } else {
                                 lastLeader = gateway;
-                                answer.complete(Optional.of(LimitsAdapter.read(reply.get())));
+                                result.complete(Optional.of(LimitsAdapter.fromWire(reply.get())));
                             }
                         }));
     }
 
     @Override
-    public void settle(Settlement end) {
+    public void settle(Settlement settlement) {
         String gateway = lastLeader;
         if (!gateway.isEmpty()) {
             stub(gateway)
                     .settle(
-                            LimitsAdapter.write(end, passes.own()),
+                            LimitsAdapter.toWire(settlement, passes.current()),
                             new UnaryObserver<SettleReply>(reply -> {
                                 if (reply.isEmpty()) {
                                     LOG.debug("the leader heard of no settlement");
@@ -121,22 +123,23 @@ final class LeaderLimitsClient implements PoolAccountLimiter.LeaderClient, AutoC
     private LimitsGrpc.LimitsStub stub(String gateway) {
         ManagedChannel channel =
                 channels.computeIfAbsent(
-                        gateway, at -> transport.to("dns:///" + at, PeerRule.COORDINATOR).build());
+                        gateway,
+                        address -> transport.to("dns:///" + address, PeerRule.COORDINATOR).build());
         return LimitsGrpc.newStub(channel)
-                .withDeadlineAfter(time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS);
+                .withDeadlineAfter(time.stretch(RPC_TIMEOUT_MILLIS), TimeUnit.MILLISECONDS);
     }
 
     private interface ReplyCallback<T> {
-        void heard(Optional<T> reply);
+        void onReply(Optional<T> reply);
     }
 
-    /** One reply, or none. */
+    /** Passes a unary call's reply to a callback; empty on error. */
     private static final class UnaryObserver<T> implements StreamObserver<T> {
-        private final ReplyCallback<T> hearer;
+        private final ReplyCallback<T> callback;
         private Optional<T> reply = Optional.empty();
 
-        UnaryObserver(ReplyCallback<T> hearer) {
-            this.hearer = hearer;
+        UnaryObserver(ReplyCallback<T> callback) {
+            this.callback = callback;
         }
 
         @Override
@@ -146,12 +149,12 @@ final class LeaderLimitsClient implements PoolAccountLimiter.LeaderClient, AutoC
 
         @Override
         public void onError(Throwable failure) {
-            hearer.heard(Optional.empty());
+            callback.onReply(Optional.empty());
         }
 
         @Override
         public void onCompleted() {
-            hearer.heard(reply);
+            callback.onReply(reply);
         }
     }
 

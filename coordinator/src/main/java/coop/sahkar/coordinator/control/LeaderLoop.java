@@ -8,40 +8,44 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Does something every second while this coordinator leads; what fails is tried again. */
+/**
+ * Runs a task every second while this coordinator is the leader. A failed run is retried on the
+ * next tick.
+ */
 public final class LeaderLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(LeaderLoop.class);
-    private static final int LOOK_MILLIS = 1_000;
+    private static final int TICK_MILLIS = 1_000;
 
     private final ReplicatedLog log;
     private final String name;
-    private final Runnable work;
+    private final Runnable task;
     private final ScheduledExecutorService timer;
 
     /**
-     * @param name of what is done, for the thread and the log
+     * Creates the loop without starting it.
+     *
+     * @param name the task's name, for the thread and log messages
      */
-    public LeaderLoop(ReplicatedLog log, String name, Runnable work, Time time) {
+    public LeaderLoop(ReplicatedLog log, String name, Runnable task, Time time) {
         this.log = log;
         this.name = name;
-        this.work = work;
+        this.task = task;
         this.timer = time.newScheduler(name);
     }
 
-    /** Begins. */
     public void start() {
         var _ =
                 timer.scheduleWithFixedDelay(
-                        this::look, LOOK_MILLIS, LOOK_MILLIS, TimeUnit.MILLISECONDS);
+                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
-    private void look() {
+    private void tick() {
         try {
-            if (log.leads()) {
-                work.run();
+            if (log.isLeader()) {
+                task.run();
             }
-        } catch (LogUnavailableException later) {
-            LOG.debug("{}: later", name, later);
+        } catch (LogUnavailableException unavailable) {
+            LOG.debug("{}: later", name, unavailable);
         } catch (RuntimeException bug) {
             LOG.error("{}: failed and will be tried again", name, bug);
         }

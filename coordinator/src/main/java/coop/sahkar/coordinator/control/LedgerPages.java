@@ -18,7 +18,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 
-/** The books in messages of bounded size. */
+/** Splits the ledger into messages of bounded size. */
 public final class LedgerPages {
     private static final int ACCOUNTS_PER_PART = 500;
 
@@ -32,14 +32,14 @@ public final class LedgerPages {
         this.request = request;
     }
 
-    /** Hands on one message after the other. */
+    /** Passes the messages to a consumer in order. */
     public void forEach(Consumer<LedgerPart> out) {
         LedgerPart.Builder part = LedgerPart.newBuilder().setHead(head());
-        SortedMap<String, List<String>> earners = earners();
+        SortedMap<String, List<String>> byAccount = workersByAccount();
         for (Map.Entry<String, CreditAccount> entry : ledger.accounts().entrySet()) {
             String name = entry.getKey();
-            if (wanted(name)) {
-                List<String> workers = earners.getOrDefault(name, List.of());
+            if (isRequested(name)) {
+                List<String> workers = byAccount.getOrDefault(name, List.of());
                 part.addAccounts(account(name, entry.getValue(), workers));
             }
             if (part.getAccountsCount() >= ACCOUNTS_PER_PART) {
@@ -49,7 +49,7 @@ public final class LedgerPages {
         }
         out.accept(part.build());
         if (request.getPostings()) {
-            for (Posting posting : ledger.kept()) {
+            for (Posting posting : ledger.journal()) {
                 if (request.getAccount().isEmpty() || posting.touches(request.getAccount())) {
                     out.accept(LedgerPart.newBuilder().addPostings(posting(posting)).build());
                 }
@@ -57,7 +57,7 @@ public final class LedgerPages {
         }
     }
 
-    private boolean wanted(String account) {
+    private boolean isRequested(String account) {
         return request.getAccount().isEmpty() || request.getAccount().equals(account);
     }
 
@@ -72,17 +72,17 @@ public final class LedgerPages {
                                 .sum())
                 .setAccounts(ledger.accounts().size())
                 .setPromptPriceMicros(policy.promptPriceMicros())
-                .setAnswerPriceMicros(policy.answerPriceMicros())
+                .setAnswerPriceMicros(policy.completionPriceMicros())
                 .setUsageIntervalMillis(policy.usageIntervalMillis())
                 .build();
     }
 
-    private SortedMap<String, List<String>> earners() {
-        SortedMap<String, List<String>> earners = new TreeMap<>();
+    private SortedMap<String, List<String>> workersByAccount() {
+        SortedMap<String, List<String>> byAccount = new TreeMap<>();
         for (String worker : state.workers().keySet()) {
-            earners.computeIfAbsent(state.accountOf(worker), _ -> new ArrayList<>()).add(worker);
+            byAccount.computeIfAbsent(state.accountOf(worker), _ -> new ArrayList<>()).add(worker);
         }
-        return earners;
+        return byAccount;
     }
 
     private LedgerAccount account(String name, CreditAccount account, List<String> workers) {
@@ -97,24 +97,24 @@ public final class LedgerPages {
     }
 
     private LedgerPosting posting(Posting posting) {
-        LedgerPosting.Builder shown =
+        LedgerPosting.Builder message =
                 LedgerPosting.newBuilder()
                         .setCoordinator(posting.coordinator())
                         .setSequence(posting.sequence())
                         .setAtMillis(posting.atMillis());
         posting.spentMicros()
                 .forEach((name, micros) -> {
-                    if (wanted(name)) {
-                        shown.addSpent(amount(name, micros));
+                    if (isRequested(name)) {
+                        message.addSpent(amount(name, micros));
                     }
                 });
         posting.earnedMicros()
                 .forEach((name, micros) -> {
-                    if (wanted(name)) {
-                        shown.addEarned(amount(name, micros));
+                    if (isRequested(name)) {
+                        message.addEarned(amount(name, micros));
                     }
                 });
-        return shown.build();
+        return message.build();
     }
 
     private static LedgerAmount amount(String account, long micros) {

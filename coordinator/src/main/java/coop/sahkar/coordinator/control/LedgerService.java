@@ -10,7 +10,10 @@ import coop.sahkar.proto.v1.LedgerRequest;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 
-/** Shows the books. A read of the latest waits for a majority, any other answers from memory. */
+/**
+ * The gRPC service for reading the ledger. A {@code latest} read is linearizable and waits for a
+ * quorum; any other is served from local state.
+ */
 public final class LedgerService extends LedgerGrpc.LedgerImplBase {
     private final ReplicatedLog log;
 
@@ -20,7 +23,7 @@ public final class LedgerService extends LedgerGrpc.LedgerImplBase {
 
     @Override
     public void read(LedgerRequest request, StreamObserver<LedgerPart> out) {
-        if (!request.getAccount().isEmpty() && !AccountName.valid(request.getAccount())) {
+        if (!request.getAccount().isEmpty() && !AccountName.isValid(request.getAccount())) {
             out.onError(
                     Status.INVALID_ARGUMENT
                             .withDescription("no account of the ledger can be called so")

@@ -11,52 +11,55 @@ import coop.sahkar.proto.v1.SettleRequest;
 import coop.sahkar.proto.v1.TakeReply;
 import coop.sahkar.proto.v1.TakeRequest;
 
-/** What coordinators say to each other of limits, there and back. */
+/** Converts the rate limit messages between coordinators to and from protobuf. */
 final class LimitsAdapter {
-    /** Characters of a request's id, and of an account's. */
-    private static final int MAX_ID = 64;
+    /** The maximum length of a request id or account id. */
+    private static final int MAX_ID_LENGTH = 64;
 
     private LimitsAdapter() {}
 
-    static TakeRequest write(QuotaRequest wish, CoordinatorPass pass) {
+    static TakeRequest toWire(QuotaRequest request, CoordinatorPass pass) {
         return TakeRequest.newBuilder()
                 .setPass(pass)
-                .setId(wish.id())
-                .setAccount(wish.account())
-                .setSessions(wish.sessions())
-                .setTokens(wish.tokens())
+                .setId(request.id())
+                .setAccount(request.account())
+                .setSessions(request.sessions())
+                .setTokens(request.tokens())
                 .build();
     }
 
-    static QuotaRequest read(TakeRequest r) {
+    static QuotaRequest fromWire(TakeRequest r) {
         return new QuotaRequest(
-                id(r.getId()),
-                id(r.getAccount()),
+                checkId(r.getId()),
+                checkId(r.getAccount()),
                 Math.max(0, r.getSessions()),
                 Math.max(0, r.getTokens()));
     }
 
-    static SettleRequest write(Settlement end, CoordinatorPass pass) {
+    static SettleRequest toWire(Settlement settlement, CoordinatorPass pass) {
         return SettleRequest.newBuilder()
                 .setPass(pass)
-                .setId(end.id())
-                .setAccount(end.account())
-                .setCounts(end.counts())
-                .setTokens(end.tokens())
+                .setId(settlement.id())
+                .setAccount(settlement.account())
+                .setCounts(settlement.countsAsRequest())
+                .setTokens(settlement.tokens())
                 .build();
     }
 
-    static Settlement read(SettleRequest r) {
+    static Settlement fromWire(SettleRequest r) {
         return new Settlement(
-                id(r.getId()), id(r.getAccount()), r.getCounts(), Math.max(0, r.getTokens()));
+                checkId(r.getId()),
+                checkId(r.getAccount()),
+                r.getCounts(),
+                Math.max(0, r.getTokens()));
     }
 
-    static TakeReply write(LimitDecision verdict) {
+    static TakeReply toWire(LimitDecision verdict) {
         TakeReply.Builder reply =
                 TakeReply.newBuilder()
                         .setLeads(true)
-                        .setRequests(write(verdict.requests()))
-                        .setTokens(write(verdict.tokens()));
+                        .setRequests(toWire(verdict.requests()))
+                        .setTokens(toWire(verdict.tokens()));
         if (verdict instanceof LimitDecision.Refused refused) {
             int limit =
                     switch (refused.limit()) {
@@ -65,14 +68,14 @@ final class LimitsAdapter {
                         case TOKENS_PER_DAY -> 3;
                         case CONCURRENT_SESSIONS -> 4;
                     };
-            reply.setRefusedBy(limit).setRetryAfterMillis(refused.retryMillis());
+            reply.setRefusedBy(limit).setRetryAfterMillis(refused.retryAfterMillis());
         }
         return reply.build();
     }
 
-    static LimitDecision read(TakeReply r) {
-        Budget requests = read(r.getRequests());
-        Budget tokens = read(r.getTokens());
+    static LimitDecision fromWire(TakeReply r) {
+        Budget requests = fromWire(r.getRequests());
+        Budget tokens = fromWire(r.getTokens());
         return switch (r.getRefusedBy()) {
             case 0 -> new LimitDecision.Granted(requests, tokens);
             case 2 -> refused(Limit.TOKENS_PER_MINUTE, r, requests, tokens);
@@ -86,7 +89,7 @@ final class LimitsAdapter {
         return new LimitDecision.Refused(limit, r.getRetryAfterMillis(), requests, tokens);
     }
 
-    private static BudgetMessage write(Budget budget) {
+    private static BudgetMessage toWire(Budget budget) {
         return BudgetMessage.newBuilder()
                 .setLimit(budget.limit())
                 .setRemaining(budget.remaining())
@@ -94,14 +97,14 @@ final class LimitsAdapter {
                 .build();
     }
 
-    private static Budget read(BudgetMessage budget) {
+    private static Budget fromWire(BudgetMessage budget) {
         return new Budget(budget.getLimit(), budget.getRemaining(), budget.getResetMillis());
     }
 
-    private static String id(String id) {
-        if (id.isEmpty() || id.length() > MAX_ID) {
+    private static String checkId(String id) {
+        if (id.isEmpty() || id.length() > MAX_ID_LENGTH) {
             throw new IllegalArgumentException(
-                    "an id must have 1 to %d characters".formatted(MAX_ID));
+                    "an id must have 1 to %d characters".formatted(MAX_ID_LENGTH));
         }
         return id;
     }

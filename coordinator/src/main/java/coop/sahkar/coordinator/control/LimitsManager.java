@@ -16,19 +16,24 @@ import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
-/** The limits of the pool as one coordinator keeps and shares them, and the door they stand at. */
+/**
+ * Wires up a coordinator's rate limiting: its local counters, their exchange with the leader, and
+ * the access control that uses them.
+ */
 public final class LimitsManager implements AutoCloseable {
     private final ReplicatedLog log;
     private final LongSupplier unixMillis;
-    private final LocalAccountLimiter own;
-    private final DailyUsageWriter days;
-    private final LeaderLimitsClient leader;
+    private final LocalAccountLimiter local;
+    private final DailyUsageWriter dailyUsageLoop;
+    private final LeaderLimitsClient leaderClient;
     private final LimitsService service;
 
     /**
-     * @param transport how the other coordinators are dialled
-     * @param gateways where the other coordinators of the pool are reached, {@code host:port}
-     * @param unixMillis Unix time
+     * Creates the components.
+     *
+     * @param transport used to connect to other coordinators
+     * @param gateways supplies the {@code host:port} of the pool's other coordinators
+     * @param unixMillis the wall clock
      */
     public LimitsManager(
             ReplicatedLog log,
@@ -39,39 +44,39 @@ public final class LimitsManager implements AutoCloseable {
             Time time) {
         this.log = log;
         this.unixMillis = unixMillis;
-        this.own = new LocalAccountLimiter(log, time::monotonicMillis, unixMillis);
+        this.local = new LocalAccountLimiter(log, time::monotonicMillis, unixMillis);
         CoordinatorPasses passes = new CoordinatorPasses(log, signer, unixMillis);
-        this.days = new DailyUsageWriter(log, own, time);
-        this.leader = new LeaderLimitsClient(transport, gateways, passes, time);
-        this.service = new LimitsService(log, own, passes);
+        this.dailyUsageLoop = new DailyUsageWriter(log, local, time);
+        this.leaderClient = new LeaderLimitsClient(transport, gateways, passes, time);
+        this.service = new LimitsService(log, local, passes);
     }
 
-    /** Begins to write down what the day's limits count. */
+    /** Starts persisting the daily usage counters. */
     public void start() {
-        days.start();
+        dailyUsageLoop.start();
     }
 
-    /** For the other coordinators. */
+    /** Returns the gRPC service that other coordinators call. */
     public BindableService service() {
         return service;
     }
 
     /**
-     * The door.
+     * Creates the gateway's access control.
      *
-     * @param hostKeyHash hash of the key in this coordinator's data folder
+     * @param hostKeyHash the hash of the operator key in this coordinator's data directory
      */
-    public AccessControl gate(String hostKeyHash, SecureRandom random) {
+    public AccessControl createAccessControl(String hostKeyHash, SecureRandom random) {
         return new AccessControl(
                 new ApiKeyAuthenticator(log, hostKeyHash),
-                new PoolAccountLimiter(log, own, leader),
+                new PoolAccountLimiter(log, local, leaderClient),
                 new AccountService(log, random, unixMillis),
-                () -> log.leads() ? Optional.of(own.used()) : Optional.empty());
+                () -> log.isLeader() ? Optional.of(local.usage()) : Optional.empty());
     }
 
     @Override
     public void close() {
-        days.close();
-        leader.close();
+        dailyUsageLoop.close();
+        leaderClient.close();
     }
 }

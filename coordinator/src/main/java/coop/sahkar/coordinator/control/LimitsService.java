@@ -13,49 +13,52 @@ import coop.sahkar.proto.v1.TakeRequest;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 
-/** What this coordinator counts, for the other coordinators while it leads. */
+/**
+ * The gRPC service through which other coordinators use this one's rate limit counters while it is
+ * the leader.
+ */
 final class LimitsService extends LimitsGrpc.LimitsImplBase {
     private final ReplicatedLog log;
-    private final LocalAccountLimiter own;
+    private final LocalAccountLimiter local;
     private final CoordinatorPasses passes;
 
-    LimitsService(ReplicatedLog log, LocalAccountLimiter own, CoordinatorPasses passes) {
+    LimitsService(ReplicatedLog log, LocalAccountLimiter local, CoordinatorPasses passes) {
         this.log = log;
-        this.own = own;
+        this.local = local;
         this.passes = passes;
     }
 
     @Override
     public void take(TakeRequest request, StreamObserver<TakeReply> out) {
-        answer(
+        respond(
                 request.getPass(),
                 out,
                 () -> {
-                    QuotaRequest wish = LimitsAdapter.read(request);
-                    return log.leads()
-                            ? LimitsAdapter.write(own.decide(wish))
+                    QuotaRequest limitRequest = LimitsAdapter.fromWire(request);
+                    return log.isLeader()
+                            ? LimitsAdapter.toWire(local.decide(limitRequest))
                             : TakeReply.getDefaultInstance();
                 });
     }
 
     @Override
     public void settle(SettleRequest request, StreamObserver<SettleReply> out) {
-        answer(
+        respond(
                 request.getPass(),
                 out,
                 () -> {
-                    Settlement end = LimitsAdapter.read(request);
-                    own.settle(end);
+                    Settlement settlement = LimitsAdapter.fromWire(request);
+                    local.settle(settlement);
                     return SettleReply.getDefaultInstance();
                 });
     }
 
     private interface Handler<T> {
-        T done();
+        T handle();
     }
 
-    private <T> void answer(CoordinatorPass pass, StreamObserver<T> out, Handler<T> work) {
-        if (!passes.good(pass)) {
+    private <T> void respond(CoordinatorPass pass, StreamObserver<T> out, Handler<T> handler) {
+        if (!passes.isValid(pass)) {
             out.onError(
                     Status.PERMISSION_DENIED
                             .withDescription("Only coordinators of this pool share its limits.")
@@ -63,12 +66,12 @@ final class LimitsService extends LimitsGrpc.LimitsImplBase {
             return;
         }
         try {
-            out.onNext(work.done());
+            out.onNext(handler.handle());
             out.onCompleted();
-        } catch (IllegalArgumentException wrong) {
+        } catch (IllegalArgumentException invalid) {
             out.onError(
                     Status.INVALID_ARGUMENT
-                            .withDescription(wrong.getMessage())
+                            .withDescription(invalid.getMessage())
                             .asRuntimeException());
         }
     }

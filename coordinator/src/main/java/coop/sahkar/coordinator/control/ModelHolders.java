@@ -14,77 +14,79 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which workers have parts of each model, served or on a disk. Made in one pass over all workers,
- * so that an assignment to each of them does not take a pass of its own.
+ * An index of the workers that have shards of each model, loaded or on disk. It is built in one
+ * pass, so that building each worker's assignment does not scan all workers.
  */
 final class ModelHolders {
     private final Map<String, Holdings> models = new HashMap<>();
 
-    /** Of one model. */
+    /** The holders of one model. */
     private static final class Holdings {
         final List<WorkerPresence> workers = new ArrayList<>();
 
-        /** By block: a worker with a copy on its disk. */
-        final @Nullable String[] holder;
+        /** By block: the first worker with a copy on disk. */
+        final @Nullable String[] firstHolder;
 
-        /** By block: whether another worker has one, too. */
-        final boolean[] others;
+        /** By block: whether a second worker has a copy. */
+        final boolean[] replicated;
 
         Holdings(int blocks) {
-            holder = new String[blocks];
-            others = new boolean[blocks];
+            firstHolder = new String[blocks];
+            replicated = new boolean[blocks];
         }
 
-        void has(WorkerPresence worker) {
+        void addWorker(WorkerPresence worker) {
             if (workers.isEmpty() || !workers.getLast().workerId().equals(worker.workerId())) {
                 workers.add(worker);
             }
         }
 
-        void onDisk(String worker, Span span) {
-            for (int block = span.first(); block < Math.min(span.end(), holder.length); block++) {
-                String first = holder[block];
-                holder[block] = first == null ? worker : first;
-                others[block] |= first != null && !first.equals(worker);
+        void addDiskCopy(String worker, Span span) {
+            for (int block = span.first();
+                    block < Math.min(span.end(), firstHolder.length);
+                    block++) {
+                String first = firstHolder[block];
+                firstHolder[block] = first == null ? worker : first;
+                replicated[block] |= first != null && !first.equals(worker);
             }
         }
     }
 
-    /** Looks at what the workers report of the models of the pool. */
+    /** Indexes the workers' reports for the pool's models. */
     ModelHolders(PoolState state, Collection<WorkerPresence> workers) {
         for (ModelRecord model : state.models().values()) {
             models.put(model.id(), new Holdings(model.manifest().blockCount()));
         }
         for (WorkerPresence worker : workers) {
             for (ShardStatus shard : worker.shards()) {
-                Holdings parts = models.get(shard.modelId());
-                if (parts != null && shard.serving()) {
-                    parts.has(worker);
+                Holdings holdings = models.get(shard.modelId());
+                if (holdings != null && shard.serving()) {
+                    holdings.addWorker(worker);
                 }
             }
-            for (HeldShard held : worker.held()) {
-                Holdings parts = models.get(held.modelId());
-                if (parts != null) {
-                    parts.has(worker);
-                    parts.onDisk(worker.workerId(), held.span());
+            for (HeldShard held : worker.onDisk()) {
+                Holdings holdings = models.get(held.modelId());
+                if (holdings != null) {
+                    holdings.addWorker(worker);
+                    holdings.addDiskCopy(worker.workerId(), held.span());
                 }
             }
         }
     }
 
-    /** Workers with any part of a model, by id. */
+    /** Returns the workers with any shard of a model, ordered by id. */
     List<WorkerPresence> of(String modelId) {
-        Holdings parts = models.get(modelId);
-        return parts == null ? List.of() : parts.workers;
+        Holdings holdings = models.get(modelId);
+        return holdings == null ? List.of() : holdings.workers;
     }
 
-    /** Whether a shard on a worker's disk has blocks that lie on nobody else's. */
+    /** Returns whether a shard on a worker's disk has blocks that are on no other disk. */
     boolean isLastCopy(HeldShard held) {
-        Holdings parts = models.get(held.modelId());
-        if (parts != null) {
-            int end = Math.min(held.span().end(), parts.others.length);
+        Holdings holdings = models.get(held.modelId());
+        if (holdings != null) {
+            int end = Math.min(held.span().end(), holdings.replicated.length);
             for (int block = held.span().first(); block < end; block++) {
-                if (!parts.others[block]) {
+                if (!holdings.replicated[block]) {
                     return true;
                 }
             }

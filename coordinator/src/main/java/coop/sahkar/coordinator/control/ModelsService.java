@@ -30,29 +30,31 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Publishing and listing models. Failures are gRPC statuses whose description is the sentence.
- * Calls that wait for the log do so on virtual threads.
+ * The gRPC service for publishing and listing models. Failures are gRPC statuses with a user-facing
+ * description. Calls wait for the log on virtual threads.
  */
 public final class ModelsService extends ModelsGrpc.ModelsImplBase implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ModelsService.class);
 
     private final ReplicatedLog log;
-    private final PoolStatusView look;
+    private final PoolStatusView statusView;
     private final LongSupplier unixMillis;
-    private final ExecutorService calls = Executors.newVirtualThreadPerTaskExecutor();
+    private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
 
     /**
-     * @param unixMillis the time that publications are dated with
+     * Creates the service.
+     *
+     * @param unixMillis the clock for publication timestamps
      */
-    public ModelsService(ReplicatedLog log, PoolStatusView look, LongSupplier unixMillis) {
+    public ModelsService(ReplicatedLog log, PoolStatusView statusView, LongSupplier unixMillis) {
         this.log = log;
-        this.look = look;
+        this.statusView = statusView;
         this.unixMillis = unixMillis;
     }
 
     @Override
     public void publish(PublishRequest request, StreamObserver<PublishReply> out) {
-        answer(out, () -> publish(request));
+        respond(out, () -> publish(request));
     }
 
     private PublishReply publish(PublishRequest request) {
@@ -62,41 +64,43 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         } catch (LogFormatException e) {
             throw failure(Status.INVALID_ARGUMENT, String.valueOf(e.getMessage()));
         }
-        // Not left to the log: an older coordinator could not even read some such entries.
-        Optional<String> wrong = ManifestRules.problem(manifest, log.state().cluster().level());
-        if (wrong.isPresent()) {
-            throw failure(Status.INVALID_ARGUMENT, wrong.get());
+        // Validate before proposing: an older coordinator could not even parse some invalid
+        // entries.
+        Optional<String> problem = ManifestRules.validate(manifest, log.state().cluster().level());
+        if (problem.isPresent()) {
+            throw failure(Status.INVALID_ARGUMENT, problem.get());
         }
-        ModelRecord known = log.state().models().get(manifest.id());
-        int before = known == null ? 0 : known.minStages();
+        ModelRecord existing = log.state().models().get(manifest.id());
+        int previousMinStages = existing == null ? 0 : existing.minStages();
         propose(
                 new PublishModel(
                         manifest,
-                        known == null
+                        existing == null
                                 ? request.getSourcesList()
-                                : known.sourcesWith(request.getSourcesList()),
-                        request.hasMinStages() ? request.getMinStages() : before,
+                                : existing.mergeSources(request.getSourcesList()),
+                        request.hasMinStages() ? request.getMinStages() : previousMinStages,
                         unixMillis.getAsLong()));
         return PublishReply.newBuilder()
                 .setModelId(manifest.id())
-                .setAlreadyPublished(known != null)
+                .setAlreadyPublished(existing != null)
                 .build();
     }
 
     @Override
     public void list(ListModelsRequest request, StreamObserver<ListModelsReply> out) {
-        answer(out, () -> ListModelsReply.newBuilder().addAllModels(look.models()).build());
+        respond(out, () -> ListModelsReply.newBuilder().addAllModels(statusView.models()).build());
     }
 
     @Override
     public void getManifest(GetManifestRequest request, StreamObserver<Manifest> out) {
-        answer(out, () -> manifest(request.getModelId()));
+        respond(out, () -> manifest(request.getModelId()));
     }
 
     private Manifest manifest(String modelId) {
         ModelRecord model = log.state().models().get(modelId);
         if (model == null) {
-            throw failure(Status.NOT_FOUND, "no model %s is published".formatted(shown(modelId)));
+            throw failure(
+                    Status.NOT_FOUND, "no model %s is published".formatted(truncate(modelId)));
         }
         try {
             return Manifest.parseFrom(model.manifest().encoded().bytes());
@@ -124,9 +128,9 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         }
     }
 
-    private <T> void answer(StreamObserver<T> out, Supplier<T> call) {
+    private <T> void respond(StreamObserver<T> out, Supplier<T> call) {
         try {
-            calls.execute(() -> run(out, call));
+            executor.execute(() -> run(out, call));
         } catch (RejectedExecutionException e) {
             out.onError(failure(Status.UNAVAILABLE, "this coordinator is shutting down"));
         }
@@ -148,16 +152,16 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         out.onCompleted();
     }
 
-    private static StatusRuntimeException failure(Status status, String sentence) {
-        return status.withDescription(sentence).asRuntimeException();
+    private static StatusRuntimeException failure(Status status, String message) {
+        return status.withDescription(message).asRuntimeException();
     }
 
-    private static String shown(String name) {
+    private static String truncate(String name) {
         return name.substring(0, Math.min(120, name.length()));
     }
 
     @Override
     public void close() {
-        calls.shutdownNow();
+        executor.shutdownNow();
     }
 }

@@ -6,19 +6,19 @@ import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.PoolStatusRequest;
 import io.grpc.stub.StreamObserver;
 
-/** Tells people how the pool fares. */
+/** The gRPC service that reports the pool's status. */
 public final class PoolService extends PoolGrpc.PoolImplBase {
-    private final PoolStatusView look;
+    private final PoolStatusView statusView;
     private final Time time;
 
-    public PoolService(PoolStatusView look, Time time) {
-        this.look = look;
+    public PoolService(PoolStatusView statusView, Time time) {
+        this.statusView = statusView;
         this.time = time;
     }
 
     @Override
     public void status(PoolStatusRequest request, StreamObserver<PoolStatus> out) {
-        out.onNext(look.status().toBuilder().setUnixMillis(time.unixMillis()).build());
+        out.onNext(statusView.status().toBuilder().setUnixMillis(time.unixMillis()).build());
         out.onCompleted();
     }
 }

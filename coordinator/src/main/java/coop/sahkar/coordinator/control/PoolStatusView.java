@@ -32,32 +32,34 @@ import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.ToLongFunction;
 
-/** One look at everything: what is replicated and what workers report, for people. */
+/** Builds status snapshots for users from the replicated state and the workers' reports. */
 public final class PoolStatusView {
     private final String coordinatorId;
-    private final String software;
+    private final String softwareVersion;
     private final ReplicatedLog log;
-    private final Liveness attendance;
+    private final Liveness liveness;
     private final LatencyTable latencies;
     private final RepairLog repairs;
     private final AuditCounts audits;
     private final ModelFaults modelFaults;
     private final Function<String, String> shortfalls;
-    private final ContextLimits room = new ContextLimits();
+    private final ContextLimits sessionCapacity = new ContextLimits();
     private final ToLongFunction<String> relayedBytes;
     private volatile IntSupplier running = () -> 0;
     private volatile IntSupplier waiting = () -> 0;
 
     /**
-     * @param software version of this release
-     * @param shortfalls why a model, by id, cannot be placed whole; empty when it can
-     * @param relayedBytes what passed through this coordinator to and from a worker, by id
+     * Creates the view.
+     *
+     * @param softwareVersion this release's version
+     * @param shortfalls why a model, by id, cannot be fully placed; empty if it can
+     * @param relayedBytes the bytes relayed by this coordinator to and from a worker, by id
      */
     public PoolStatusView(
             String coordinatorId,
-            String software,
+            String softwareVersion,
             ReplicatedLog log,
-            Liveness attendance,
+            Liveness liveness,
             LatencyTable latencies,
             RepairLog repairs,
             AuditCounts audits,
@@ -65,9 +67,9 @@ public final class PoolStatusView {
             Function<String, String> shortfalls,
             ToLongFunction<String> relayedBytes) {
         this.coordinatorId = coordinatorId;
-        this.software = software;
+        this.softwareVersion = softwareVersion;
         this.log = log;
-        this.attendance = attendance;
+        this.liveness = liveness;
         this.latencies = latencies;
         this.repairs = repairs;
         this.audits = audits;
@@ -76,16 +78,19 @@ public final class PoolStatusView {
         this.relayedBytes = relayedBytes;
     }
 
-    /** Where to read how many generations run here, and how many requests wait for room. */
-    public void count(IntSupplier runningNow, IntSupplier waitingNow) {
-        running = runningNow;
-        waiting = waitingNow;
+    /**
+     * Sets the suppliers for the numbers of running generations and queued requests on this
+     * coordinator.
+     */
+    public void setLoadGauges(IntSupplier runningGauge, IntSupplier waitingGauge) {
+        running = runningGauge;
+        waiting = waitingGauge;
     }
 
-    /** The whole pool. */
+    /** Returns the status of the whole pool. */
     public PoolStatus status() {
         PoolState state = log.state();
-        SortedMap<String, WorkerPresence> presence = attendance.now();
+        SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         PoolStatus.Builder status =
                 PoolStatus.newBuilder()
                         .setCoordinatorId(coordinatorId)
@@ -93,12 +98,12 @@ public final class PoolStatusView {
                         .setGeneration(state.placement().generation())
                         .setRunning(running.getAsInt())
                         .setWaiting(waiting.getAsInt())
-                        .setRepairs(RepairsAdapter.write(repairs.view()))
-                        .setAudits(audits())
-                        .setSoftware(software);
+                        .setRepairs(RepairsAdapter.toWire(repairs.view()))
+                        .setAudits(auditsStatus())
+                        .setSoftware(softwareVersion);
         AssignmentBuilder assignments = new AssignmentBuilder(state, presence);
         for (WorkerRecord worker : state.workers().values()) {
-            status.addWorkers(worker(state, presence, assignments, worker));
+            status.addWorkers(workerStatus(state, presence, assignments, worker));
         }
         Map<String, Long> memory = PlacedMemory.byModel(state);
         for (ModelRecord model : state.models().values()) {
@@ -109,39 +114,47 @@ public final class PoolStatusView {
         return status.build();
     }
 
-    private AuditsStatus audits() {
+    private AuditsStatus auditsStatus() {
         return AuditsStatus.newBuilder()
                 .setAgreed(audits.agreed())
                 .setOutvoted(audits.outvoted())
-                .setOpen(audits.open())
-                .setLastOpen(audits.lastOpen())
+                .setOpen(audits.inconclusive())
+                .setLastOpen(audits.lastInconclusiveReason())
                 .build();
     }
 
-    /** Every model, by id. */
+    /** Lists all models, ordered by id. */
     public List<ModelStatus> models() {
         PoolState state = log.state();
-        SortedMap<String, WorkerPresence> presence = attendance.now();
+        SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         return state.models().values().stream()
-                .map(m -> model(m, readiness(state, presence, m), room.most(state, m)))
+                .map(m ->
+                        modelStatus(
+                                m,
+                                readiness(state, presence, m),
+                                sessionCapacity.maxTokens(state, m)))
                 .toList();
     }
 
-    /** Whether workers that should serve a model may come back to this coordinator any moment. */
+    /**
+     * Returns whether workers assigned to a model are expected to reconnect to this coordinator
+     * shortly.
+     */
     public boolean awaitsWorkers(String model) {
         PoolState state = log.state();
         Set<String> ids = new TreeSet<>();
-        state.modelsNamed(model).forEach(known -> ids.add(known.id()));
+        state.modelsNamed(model).forEach(record -> ids.add(record.id()));
         return state.placement().assignments().entrySet().stream()
-                .filter(of -> of.getValue().stream().anyMatch(s -> ids.contains(s.modelId())))
-                .anyMatch(of -> attendance.of(of.getKey()).standing() == State.AWAITED);
+                .filter(assignment ->
+                        assignment.getValue().stream().anyMatch(s -> ids.contains(s.modelId())))
+                .anyMatch(assignment -> liveness.of(assignment.getKey()).state() == State.AWAITED);
     }
 
-    /** Most tokens of a session with a model; 0 when that is not known. */
+    /** Returns the maximum number of tokens in a session with a model; 0 if unknown. */
     public int contextLength(String idOrName) {
         PoolState state = log.state();
         List<ModelRecord> found = state.modelsNamed(idOrName);
-        return found.size() == 1 ? room.most(state, found.getFirst()) : 0;
+        return found.size() == 1 ? sessionCapacity.maxTokens(state, found.getFirst()) : 0;
     }
 
     private Readiness readiness(
@@ -149,7 +162,7 @@ public final class PoolStatusView {
         return Readiness.of(state, model, presence, shortfalls.apply(model.id()));
     }
 
-    private WorkerStatus worker(
+    private WorkerStatus workerStatus(
             PoolState state,
             SortedMap<String, WorkerPresence> presence,
             AssignmentBuilder assignments,
@@ -163,23 +176,25 @@ public final class PoolStatusView {
         if (exclusion != null) {
             status.setExcluded(exclusion.reason());
         }
-        WorkerPresence here = presence.get(worker.id());
-        if (here != null) {
-            boolean heard = here.lastHeardMillis() > 0;
-            boolean present = here.standing() == State.HERE;
+        WorkerPresence live = presence.get(worker.id());
+        if (live != null) {
+            boolean hasReported = live.lastHeardMillis() > 0;
+            boolean present = live.state() == State.CONNECTED;
             status.setPresent(present)
-                    .setLeaving(here.standing() == State.LEAVING)
+                    .setLeaving(live.state() == State.LEAVING)
                     .setReach(
-                            here.reports()
-                                    ? WorkerAdapter.reach(here.reach())
+                            live.isReporting()
+                                    ? WorkerAdapter.reach(live.reach())
                                     : ReachState.REACH_STATE_UNSPECIFIED)
                     .setAttachments(
-                            attendance.leases().attachments(worker.id(), attendance.clockMillis()))
-                    .setCardBytes(here.cards().bytes())
-                    .setSilentMillis(heard ? attendance.clockMillis() - here.lastHeardMillis() : 0)
+                            liveness.leases()
+                                    .attachCountLastHour(worker.id(), liveness.clockMillis()))
+                    .setCardBytes(live.gpus().bytes())
+                    .setSilentMillis(
+                            hasReported ? liveness.clockMillis() - live.lastHeardMillis() : 0)
                     .addAllLatencies(
-                            LatencyAdapter.of(latencies, worker.id(), attendance.clockMillis()))
-                    .addAllShards(here.shards().stream().map(WorkerAdapter::report).toList());
+                            LatencyAdapter.of(latencies, worker.id(), liveness.clockMillis()))
+                    .addAllShards(live.shards().stream().map(WorkerAdapter::report).toList());
         }
         return status.build();
     }
@@ -194,7 +209,8 @@ public final class PoolStatusView {
                 .build();
     }
 
-    private static ModelStatus model(ModelRecord model, Readiness readiness, int contextLength) {
+    private static ModelStatus modelStatus(
+            ModelRecord model, Readiness readiness, int contextLength) {
         ModelManifest manifest = model.manifest();
         return ModelStatus.newBuilder()
                 .setModelId(model.id())
@@ -210,7 +226,7 @@ public final class PoolStatusView {
                 .setExplanation(readiness.explanation())
                 .setPublishedAtMillis(model.publishedAtMillis())
                 .addAllSources(model.sources())
-                .setGoneAtMillis(model.goneAtMillis())
+                .setGoneAtMillis(model.withdrawnAtMillis())
                 .setDraftModel(model.draftModelId())
                 .build();
     }

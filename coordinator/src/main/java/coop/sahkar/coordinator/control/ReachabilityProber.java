@@ -16,27 +16,30 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /**
- * Dials workers back at the endpoint they name, a few at a time, and asks who is there. What it
- * sends to that address is one call without content. One that is not found is dialled again now and
- * then: it, or this machine, may have been busy, and firewalls are opened.
+ * Checks that workers are reachable at their advertised endpoints, with bounded concurrency, by
+ * connecting and asking for the worker id. It sends only one empty call to that address. A failed
+ * probe is retried with backoff, since either machine may have been busy, or a firewall may be
+ * opened later.
  */
 final class ReachabilityProber {
-    private static final int AT_ONCE = 64;
-    private static final int CONNECT_MILLIS = 2_000;
-    private static final int ANSWER_MILLIS = 4_000;
-    private static final int MAX_ANSWER_BYTES = 1024;
+    private static final int MAX_CONCURRENT_PROBES = 64;
+    private static final int CONNECT_TIMEOUT_MILLIS = 2_000;
+    private static final int RPC_TIMEOUT_MILLIS = 4_000;
+    private static final int MAX_RESPONSE_BYTES = 1024;
 
-    /** First pause between two dials; doubled each time. */
-    static final long PAUSE_MILLIS = 1_000;
+    /** The delay before the first retry; doubled each time. */
+    static final long INITIAL_BACKOFF_MILLIS = 1_000;
 
-    private static final long MOST_PAUSE_MILLIS = TimeUnit.MINUTES.toMillis(10);
+    private static final long MAX_BACKOFF_MILLIS = TimeUnit.MINUTES.toMillis(10);
 
-    private final Semaphore free = new Semaphore(AT_ONCE);
+    private final Semaphore permits = new Semaphore(MAX_CONCURRENT_PROBES);
     private final Transport transport;
     private final Time time;
 
     /**
-     * @param transport how workers are dialled
+     * Creates the prober.
+     *
+     * @param transport used to connect to workers
      */
     ReachabilityProber(Transport transport, Time time) {
         this.transport = transport;
@@ -44,83 +47,84 @@ final class ReachabilityProber {
     }
 
     /**
-     * Dials a worker until it is found or nobody wants to know any more. Waits; on virtual threads
-     * only.
+     * Probes a worker until it is reachable or the result is no longer needed. Blocks; call it on
+     * virtual threads only.
      *
      * @param endpoint {@code host:port}
-     * @param wanted whether it is to be dialled once more
-     * @param verdict is told each time why it was not found; empty when it was, for the last time
+     * @param shouldProbe whether to probe again
+     * @param onResult receives each probe's error; empty on success, which ends the probing
      */
-    void untilFound(
+    void probeUntilReachable(
             String workerId,
             String endpoint,
-            BooleanSupplier wanted,
-            Consumer<Optional<String>> verdict) {
-        long pause = PAUSE_MILLIS;
-        while (wanted.getAsBoolean()) {
-            Optional<String> fault = fault(workerId, endpoint);
-            verdict.accept(fault);
-            if (fault.isEmpty()) {
+            BooleanSupplier shouldProbe,
+            Consumer<Optional<String>> onResult) {
+        long backoffMillis = INITIAL_BACKOFF_MILLIS;
+        while (shouldProbe.getAsBoolean()) {
+            Optional<String> error = probe(workerId, endpoint);
+            onResult.accept(error);
+            if (error.isEmpty()) {
                 return;
             }
             try {
-                time.sleep(pause, TimeUnit.MILLISECONDS);
+                time.sleep(backoffMillis, TimeUnit.MILLISECONDS);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return;
             }
-            pause = Math.min(2 * pause, MOST_PAUSE_MILLIS);
+            backoffMillis = Math.min(2 * backoffMillis, MAX_BACKOFF_MILLIS);
         }
     }
 
-    /** Why a worker is not found at its endpoint; empty when it is. */
-    private Optional<String> fault(String workerId, String endpoint) {
+    /** Returns why a worker is unreachable at its endpoint; empty if it is reachable. */
+    private Optional<String> probe(String workerId, String endpoint) {
         try {
-            free.acquire();
+            permits.acquire();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return Optional.of("this coordinator is shutting down");
         }
         try {
-            return ask(workerId, endpoint);
+            return verifyWorkerId(workerId, endpoint);
         } finally {
-            free.release();
+            permits.release();
         }
     }
 
-    private Optional<String> ask(String workerId, String endpoint) {
+    private Optional<String> verifyWorkerId(String workerId, String endpoint) {
         ManagedChannel channel;
         try {
-            channel = dial(workerId, endpoint);
+            channel = connect(workerId, endpoint);
         } catch (IllegalArgumentException e) {
             return Optional.of(endpoint + " is not host:port");
         }
         try {
-            String there =
+            String reportedId =
                     ReachGrpc.newBlockingStub(channel)
-                            .withDeadlineAfter(time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS)
+                            .withDeadlineAfter(
+                                    time.stretch(RPC_TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
                             .who(WhoRequest.getDefaultInstance())
                             .getWorkerId();
-            return there.equals(workerId)
+            return reportedId.equals(workerId)
                     ? Optional.empty()
                     : Optional.of("another worker answers at " + endpoint);
         } catch (StatusRuntimeException e) {
-            String why = SpokenStatus.of(e.getStatus());
-            return Optional.of("nobody answers at %s (%s)".formatted(endpoint, why));
+            String reason = SpokenStatus.of(e.getStatus());
+            return Optional.of("nobody answers at %s (%s)".formatted(endpoint, reason));
         } finally {
             channel.shutdownNow();
         }
     }
 
-    private ManagedChannel dial(String workerId, String endpoint) {
+    private ManagedChannel connect(String workerId, String endpoint) {
         return transport
                 .to("dns:///" + endpoint, PeerRule.worker(workerId))
                 .proxyDetector(_ -> null)
                 .disableRetry()
-                .maxInboundMessageSize(MAX_ANSWER_BYTES)
+                .maxInboundMessageSize(MAX_RESPONSE_BYTES)
                 .withOption(
                         ChannelOption.CONNECT_TIMEOUT_MILLIS,
-                        Math.toIntExact(time.stretch(CONNECT_MILLIS)))
+                        Math.toIntExact(time.stretch(CONNECT_TIMEOUT_MILLIS)))
                 .build();
     }
 }

@@ -23,65 +23,74 @@ import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The relay's gRPC service: checks who calls and with what right, then leaves it to the desk. */
+/**
+ * The relay's gRPC service: authenticates and authorizes the caller, then delegates to {@link
+ * RelayManager}.
+ */
 public final class RelayService extends RelayGrpc.RelayImplBase {
     private static final Logger LOG = LoggerFactory.getLogger(RelayService.class);
 
-    private final RelayManager desk;
+    private final RelayManager relay;
     private final RelayTokens tokens;
-    private final Liveness attendance;
+    private final Liveness liveness;
     private final PoolView pool;
     private final LongSupplier unixMillis;
 
     /**
-     * @param unixMillis the time that tickets expire by
+     * Creates the service.
+     *
+     * @param unixMillis the clock for ticket expiry
      */
     public RelayService(
-            RelayManager desk,
+            RelayManager relay,
             RelayTokens tokens,
-            Liveness attendance,
+            Liveness liveness,
             PoolView pool,
             LongSupplier unixMillis) {
-        this.desk = desk;
+        this.relay = relay;
         this.tokens = tokens;
-        this.attendance = attendance;
+        this.liveness = liveness;
         this.pool = pool;
         this.unixMillis = unixMillis;
     }
 
-    RelayManager desk() {
-        return desk;
+    RelayManager relay() {
+        return relay;
     }
 
     @Override
     public void attach(RelayAttachRequest request, StreamObserver<RelayCall> out) {
         ServerCallStreamObserver<RelayCall> stream = (ServerCallStreamObserver<RelayCall>) out;
         String workerId = request.getWorkerId();
-        CallNotifier calls = new CallNotifier(stream);
-        stream.setOnCancelHandler(() -> desk.detach(workerId, calls));
+        CallNotifier notifier = new CallNotifier(stream);
+        stream.setOnCancelHandler(() -> relay.detach(workerId, notifier));
         Optional<Problem> refused =
-                stranger(workerId, request.getToken()).or(() -> desk.attach(workerId, calls));
+                authenticate(workerId, request.getToken())
+                        .or(() -> relay.attach(workerId, notifier));
         refused.ifPresent(problem -> stream.onError(failure(problem)));
         if (refused.isEmpty() && stream.isCancelled()) {
-            desk.detach(workerId, calls);
+            relay.detach(workerId, notifier);
         }
     }
 
     @Override
     public StreamObserver<RelayChunk> carry(StreamObserver<RelayChunk> out) {
         GrpcTunnelEnd end = new GrpcTunnelEnd(this, (ServerCallStreamObserver<RelayChunk>) out);
-        end.begin();
+        end.start();
         return end;
     }
 
-    /** Why the relay does not know a caller; empty for a worker that is attached here. */
-    Optional<Problem> stranger(String workerId, ByteString token) {
-        boolean known =
+    /**
+     * Returns why a caller is rejected; empty for a worker that is attached here and has a valid
+     * token.
+     */
+    Optional<Problem> authenticate(String workerId, ByteString token) {
+        boolean authenticated =
                 !workerId.isEmpty()
                         && workerId.length() <= Limits.MAX_WORKER_ID
-                        && tokens.proves(workerId, token.toByteArray())
-                        && attendance.leases().isAttached(workerId);
-        return known
+                        && tokens.verify(workerId, token.toByteArray())
+                        && liveness.leases().isAttached(workerId);
+        return authenticated
                 ? Optional.empty()
                 : Optional.of(
                         Problem.of(
@@ -90,25 +99,25 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
                                         + " attach, and use the token of its welcome."));
     }
 
-    /** Why a caller, known here, has no right to the one it dials; empty when it has. */
-    Optional<Problem> right(RelayDial dial) {
+    /** Returns why an authenticated caller may not connect to its target; empty if it may. */
+    Optional<Problem> authorize(RelayDial dial) {
         String caller = dial.getWorkerId();
         String target = dial.getTargetId();
         if (!dial.hasTicket()) {
-            boolean fetches =
-                    new AssignmentBuilder(pool.state(), attendance.now())
-                            .namesRelayed(caller, target);
-            return RelayRules.callWithoutTicket(caller, target, fetches);
+            boolean isShardSource =
+                    new AssignmentBuilder(pool.state(), liveness.snapshot())
+                            .hasRelayedSource(caller, target);
+            return RelayRules.checkCallWithoutTicket(caller, target, isShardSource);
         }
         return switch (Tickets.open(
                 dial.getTicket(), pool.state()::ticketKey, unixMillis.getAsLong())) {
-            case Tickets.Valid(var sealed) -> RelayRules.call(caller, target, sealed.ticket());
+            case Tickets.Valid(var sealed) -> RelayRules.checkCall(caller, target, sealed.ticket());
             case Tickets.Expired(_, var problem) -> Optional.of(problem);
             case Tickets.Refused(var problem) -> Optional.of(problem);
         };
     }
 
-    /** A problem as the status of a call. */
+    /** Converts a problem to a gRPC status. */
     static StatusRuntimeException failure(Problem problem) {
         Status status =
                 switch (problem.kind()) {
@@ -128,23 +137,23 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         return status.withDescription(problem.message()).asRuntimeException();
     }
 
-    /** Announces calls to one worker. */
+    /** Notifies one relayed worker of incoming connections. */
     private record CallNotifier(ServerCallStreamObserver<RelayCall> stream)
             implements RelayManager.CallChannel {
         @Override
         public void announce(long call) {
-            tell(() -> stream.onNext(RelayCall.newBuilder().setCall(call).build()));
+            writeQuietly(() -> stream.onNext(RelayCall.newBuilder().setCall(call).build()));
         }
 
         @Override
-        public void close(Problem why) {
-            tell(() -> stream.onError(failure(why)));
+        public void close(Problem problem) {
+            writeQuietly(() -> stream.onError(failure(problem)));
         }
 
-        private void tell(Runnable what) {
+        private void writeQuietly(Runnable action) {
             synchronized (stream) {
                 try {
-                    what.run();
+                    action.run();
                 } catch (RuntimeException e) {
                     LOG.debug("a relayed worker is gone", e);
                 }

@@ -5,26 +5,26 @@ import coop.sahkar.proto.v1.RepairStage;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
 
-/** Repairs in words of the wire. */
+/** Converts the repair log to protobuf. */
 final class RepairsAdapter {
     private RepairsAdapter() {}
 
-    static RepairsStatus write(RepairLog.View view) {
+    static RepairsStatus toWire(RepairLog.View view) {
         return RepairsStatus.newBuilder()
                 .setRunning(view.running())
                 .setFinished(view.finished())
                 .setFailed(view.failed())
-                .addAllLast(view.last().stream().map(RepairsAdapter::write).toList())
+                .addAllLast(view.recent().stream().map(RepairsAdapter::toWire).toList())
                 .build();
     }
 
-    private static RepairStatus write(RepairLog.Entry entry) {
+    private static RepairStatus toWire(RepairLog.Entry entry) {
         return RepairStatus.newBuilder()
                 .setAgoMillis(entry.agoMillis())
                 .setModelId(entry.modelId())
                 .setEpoch(entry.epoch())
                 .addAllLostWorkers(entry.lost())
-                .setStage(stage(entry.stage()))
+                .setStage(stage(entry.status()))
                 .setCause(entry.cause())
                 .build();
     }

@@ -22,23 +22,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Gives heads the next routes of their sessions. The ticket proves that the session is one of this
- * pool; so any coordinator can do it, and none keeps anything for it.
+ * The gRPC service that gives heads replacement routes for their sessions. The ticket proves that a
+ * session belongs to this pool, so any coordinator can serve the request without per-session state.
  */
 public final class RoutesService extends RoutesGrpc.RoutesImplBase {
     private static final Logger LOG = LoggerFactory.getLogger(RoutesService.class);
 
     private final TicketVerifier tickets;
     private final RouteRepairer repairs;
-    private final RepairTracker log;
+    private final RepairTracker repairLog;
 
     /**
-     * @param log is told of every repair
+     * Creates the service.
+     *
+     * @param repairLog records every repair
      */
-    public RoutesService(TicketVerifier tickets, RouteRepairer repairs, RepairTracker log) {
+    public RoutesService(TicketVerifier tickets, RouteRepairer repairs, RepairTracker repairLog) {
         this.tickets = tickets;
         this.repairs = repairs;
-        this.log = log;
+        this.repairLog = repairLog;
     }
 
     @Override
@@ -48,14 +50,14 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
     }
 
     private RepairReply reply(RepairRequest request) {
-        return switch (tickets.open(request.getCurrent())) {
+        return switch (tickets.verify(request.getCurrent())) {
             case Tickets.Refused refused -> refused(refused.problem());
-            case Tickets.Valid(SealedTicket sealed) -> next(request, sealed.ticket());
+            case Tickets.Valid(SealedTicket sealed) -> nextRoute(request, sealed.ticket());
             case Tickets.Expired expired -> refused(expired.problem());
         };
     }
 
-    private RepairReply next(RepairRequest request, Ticket current) {
+    private RepairReply nextRoute(RepairRequest request, Ticket current) {
         if (request.getLostWorkersCount() > Limits.MAX_STAGES) {
             return refused(
                     Problem.inField(
@@ -63,22 +65,24 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
                             "%d lost workers are named; at most %d may be."
                                     .formatted(request.getLostWorkersCount(), Limits.MAX_STAGES)));
         }
-        if (log.superseded(current.session(), current.epoch() + 1)) {
-            // A head that was given up and does not know: what it misses tells nothing of others.
+        if (repairLog.isSuperseded(current.session(), current.epoch() + 1)) {
+            // This head was replaced but does not know it; the workers it reports as lost may be
+            // healthy.
             return refused(
                     Problem.of(Problem.Kind.CANCELLED, "Another head has taken the session over."));
         }
         Set<String> lost = new TreeSet<>(request.getLostWorkersList());
-        Problem why = Wire.fromWire(request.getWhy());
-        LOG.info("session {}: a route without {} ({})", current.session(), lost, why.kind());
+        Problem cause = Wire.fromWire(request.getWhy());
+        LOG.info("session {}: a route without {} ({})", current.session(), lost, cause.kind());
         int epoch = current.epoch() + 1;
-        log.begun(current.session(), current.modelId(), epoch, List.copyOf(lost), why.message());
+        repairLog.onStarted(
+                current.session(), current.modelId(), epoch, List.copyOf(lost), cause.message());
         return switch (repairs.repair(
-                new RepairQuery(current, lost, epoch, RepairQuery.HeadPolicy.STAYS))) {
+                new RepairQuery(current, lost, epoch, RepairQuery.HeadPolicy.KEEP))) {
             case RouteResult.Found(var route) ->
                     RepairReply.newBuilder().setNext(Tickets.toWire(route.ticket())).build();
             case RouteResult.NoRoute(Problem problem, RouteOutlook prospect) -> {
-                log.noRoute(current.session(), epoch, problem.message());
+                repairLog.onNoRoute(current.session(), epoch, problem.message());
                 yield RepairReply.newBuilder()
                         .setRefused(Wire.toWire(problem))
                         .setAnotherHead(prospect == RouteOutlook.ANOTHER_HEAD)

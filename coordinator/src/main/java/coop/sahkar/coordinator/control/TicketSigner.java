@@ -25,9 +25,9 @@ import java.util.Arrays;
 import java.util.HexFormat;
 
 /**
- * This coordinator's Ed25519 key for session tickets. Made at the first start and kept in the data
- * directory, readable by its owner only; never leaves it. The public half goes into the replicated
- * state, so that workers accept the tickets of every coordinator.
+ * This coordinator's Ed25519 key for session tickets. It is generated at the first start and never
+ * leaves the data directory, where only its owner can read it. The public key goes into the
+ * replicated state, so that workers accept tickets from every coordinator.
  */
 public final class TicketSigner implements TicketSealer {
     private static final String ALGORITHM = "Ed25519";
@@ -45,9 +45,9 @@ public final class TicketSigner implements TicketSealer {
     }
 
     /**
-     * Reads the key from {@code file}, or makes one there.
+     * Reads the key from {@code file}, generating it if absent.
      *
-     * @throws CoordinatorException in a sentence, if it can be neither read nor made
+     * @throws CoordinatorException if the key can be neither read nor created
      */
     public static TicketSigner open(Path file) {
         try {
@@ -69,7 +69,7 @@ public final class TicketSigner implements TicketSealer {
         return Tickets.seal(ticket, keyId, privateKey);
     }
 
-    /** Signs what is no ticket; its first bytes must say what it is instead. */
+    /** Signs data other than a ticket; the content must start with a domain separator. */
     byte[] sign(byte[] content) {
         try {
             Signature signature = Signature.getInstance(ALGORITHM);
@@ -81,22 +81,22 @@ public final class TicketSigner implements TicketSealer {
         }
     }
 
-    /** The id of the key. */
     String keyId() {
         return keyId;
     }
 
-    /** The public half, as the pool keeps it. */
+    /** Returns the public key as stored in the replicated state. */
     public TicketKeyRecord publicKey() {
         return new TicketKeyRecord(keyId, new Encoded(publicKey.clone()));
     }
 
     private static void create(Path file) throws IOException, GeneralSecurityException {
         KeyPair pair = KeyPairGenerator.getInstance(ALGORITHM).generateKeyPair();
-        byte[] secret = pair.getPrivate().getEncoded();
-        byte[] open = pair.getPublic().getEncoded();
-        ByteBuffer content = ByteBuffer.allocate(Integer.BYTES + secret.length + open.length);
-        content.putInt(secret.length).put(secret).put(open);
+        byte[] privateBytes = pair.getPrivate().getEncoded();
+        byte[] publicBytes = pair.getPublic().getEncoded();
+        ByteBuffer content =
+                ByteBuffer.allocate(Integer.BYTES + privateBytes.length + publicBytes.length);
+        content.putInt(privateBytes.length).put(privateBytes).put(publicBytes);
         PrivateFiles.write(file, content.array());
     }
 
@@ -109,15 +109,16 @@ public final class TicketSigner implements TicketSealer {
         if (length <= 0 || length >= content.remaining()) {
             throw new IllegalArgumentException("it is no key file");
         }
-        byte[] secret = new byte[length];
-        content.get(secret);
-        byte[] open = Arrays.copyOfRange(content.array(), content.position(), content.limit());
+        byte[] privateBytes = new byte[length];
+        content.get(privateBytes);
+        byte[] publicBytes =
+                Arrays.copyOfRange(content.array(), content.position(), content.limit());
         KeyFactory factory = KeyFactory.getInstance(ALGORITHM);
-        factory.generatePublic(new X509EncodedKeySpec(open));
-        byte[] hash = MessageDigest.getInstance("SHA-256").digest(open);
+        factory.generatePublic(new X509EncodedKeySpec(publicBytes));
+        byte[] hash = MessageDigest.getInstance("SHA-256").digest(publicBytes);
         return new TicketSigner(
                 HexFormat.of().formatHex(hash, 0, KEY_ID_BYTES),
-                factory.generatePrivate(new PKCS8EncodedKeySpec(secret)),
-                open);
+                factory.generatePrivate(new PKCS8EncodedKeySpec(privateBytes)),
+                publicBytes);
     }
 }

@@ -10,7 +10,7 @@ import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Has votes counted, while this coordinator leads, as soon as they are final. */
+/** Closes proposals as soon as their outcome is final, while this coordinator is the leader. */
 public final class VoteLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(VoteLoop.class);
 
@@ -19,23 +19,24 @@ public final class VoteLoop implements AutoCloseable {
     private final LeaderLoop loop;
 
     /**
-     * @param unixMillis the time that votes end by
+     * Creates the loop without starting it.
+     *
+     * @param unixMillis the clock for voting deadlines
      */
     public VoteLoop(ReplicatedLog log, LongSupplier unixMillis, Time time) {
         this.log = log;
         this.unixMillis = unixMillis;
-        this.loop = new LeaderLoop(log, "votes", this::count, time);
+        this.loop = new LeaderLoop(log, "votes", this::closeDecidedProposals, time);
     }
 
-    /** Begins. */
     public void start() {
         loop.start();
     }
 
-    private void count() {
+    private void closeDecidedProposals() {
         PoolState state = log.state();
         long now = unixMillis.getAsLong();
-        for (Proposal proposal : state.assembly().open()) {
+        for (Proposal proposal : state.assembly().openProposals()) {
             VoteRules.result(state, proposal, now)
                     .ifPresent(result -> {
                         var _ = log.propose(new CloseProposal(proposal.id(), now));

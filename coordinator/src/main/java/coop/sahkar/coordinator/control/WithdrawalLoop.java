@@ -13,57 +13,58 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Takes models out of the pool, while this coordinator leads, when the time of their notice has
- * come and the answers under way have ended, or have had their time.
+ * Removes a model from the pool once its notice period has passed and its running generations have
+ * finished or timed out. Runs while this coordinator is the leader.
  */
 public final class WithdrawalLoop implements AutoCloseable {
-    /** How long answers may go on that were under way when a model went. */
-    static final long LAST_ANSWERS_MILLIS = 10 * 60_000;
+    /** How long running generations may continue after a model's withdrawal time. */
+    static final long DRAIN_TIMEOUT_MILLIS = 10 * 60_000;
 
     private static final Logger LOG = LoggerFactory.getLogger(WithdrawalLoop.class);
 
     private final ReplicatedLog log;
-    private final Liveness attendance;
+    private final Liveness liveness;
     private final LongSupplier unixMillis;
     private final LeaderLoop loop;
 
     /**
-     * @param unixMillis the time that notices are given by
+     * Creates the loop without starting it.
+     *
+     * @param unixMillis the clock for withdrawal times
      */
     public WithdrawalLoop(
-            ReplicatedLog log, Liveness attendance, LongSupplier unixMillis, Time time) {
+            ReplicatedLog log, Liveness liveness, LongSupplier unixMillis, Time time) {
         this.log = log;
-        this.attendance = attendance;
+        this.liveness = liveness;
         this.unixMillis = unixMillis;
         this.loop = new LeaderLoop(log, "withdrawals", this::withdraw, time);
     }
 
-    /** Begins. */
     public void start() {
         loop.start();
     }
 
     private void withdraw() {
-        for (String id : due(log.state(), this::answers, unixMillis.getAsLong())) {
+        for (String id : dueModels(log.state(), this::hasSessions, unixMillis.getAsLong())) {
             log.propose(new WithdrawModel(id))
                     .ifPresent(refusal -> LOG.warn("{}", refusal.message()));
         }
     }
 
-    /** Whether sessions of a model are open somewhere, as workers report. */
-    private boolean answers(String modelId) {
-        return attendance.holders(modelId).values().stream()
+    /** Returns whether any worker reports open sessions of the model. */
+    private boolean hasSessions(String modelId) {
+        return liveness.holders(modelId).values().stream()
                 .flatMap(worker -> worker.shards().stream())
                 .anyMatch(shard -> shard.modelId().equals(modelId) && shard.sessions() > 0);
     }
 
-    /** The models whose time is over, by id. */
-    static List<String> due(PoolState state, Predicate<String> answers, long nowMillis) {
+    /** Returns the ids of the models to remove now. */
+    static List<String> dueModels(PoolState state, Predicate<String> hasSessions, long nowMillis) {
         return state.models().values().stream()
-                .filter(model -> model.gone(nowMillis))
+                .filter(model -> model.isWithdrawn(nowMillis))
                 .filter(model ->
-                        nowMillis - model.goneAtMillis() >= LAST_ANSWERS_MILLIS
-                                || !answers.test(model.id()))
+                        nowMillis - model.withdrawnAtMillis() >= DRAIN_TIMEOUT_MILLIS
+                                || !hasSessions.test(model.id()))
                 .map(ModelRecord::id)
                 .toList();
     }

@@ -17,20 +17,22 @@ import coop.sahkar.proto.v1.WorkerReport;
 import java.util.ArrayList;
 import java.util.List;
 
-/** What workers say, checked and turned into our words, and back. */
+/** Validates workers' messages and converts them to and from the coordinator's types. */
 final class WorkerAdapter {
-    /** Shards in one report; a worker holds a handful. */
+    /** The maximum number of shards in one report; a worker normally holds a few. */
     static final int MAX_SHARDS = 1024;
 
-    /** Longest sentence of a worker that is kept. */
-    private static final int MAX_FAILURE = 500;
+    /** A worker's error messages are truncated to this length. */
+    private static final int MAX_MESSAGE_CHARS = 500;
 
-    private static final int MAX_MODEL_ID = Limits.MAX_MODEL_NAME + 65;
+    private static final int MAX_MODEL_ID_LENGTH = Limits.MAX_MODEL_NAME + 65;
 
     private WorkerAdapter() {}
 
     /**
-     * @throws IllegalArgumentException in a sentence that names the field at fault
+     * Converts a hello.
+     *
+     * @throws IllegalArgumentException with a message that names the invalid field
      */
     static WorkerRecord worker(WorkerHello hello, long nowMillis) {
         return new WorkerRecord(
@@ -60,7 +62,9 @@ final class WorkerAdapter {
     }
 
     /**
-     * @throws IllegalArgumentException in a sentence, if the report breaks a bound
+     * Converts the reported shards.
+     *
+     * @throws IllegalArgumentException if the report exceeds a limit
      */
     static List<ShardStatus> shards(WorkerReport report) {
         if (report.getShardsCount() > MAX_SHARDS) {
@@ -75,20 +79,20 @@ final class WorkerAdapter {
         return shards;
     }
 
-    /** What it lends on graphics cards. */
-    static GpuMemory cards(WorkerReport report) {
-        boolean any = report.getCardBytes() > 0 && report.getCardBytesPerSecond() > 0;
-        return any
+    /** Returns the GPU memory that the worker contributes. */
+    static GpuMemory gpuMemory(WorkerReport report) {
+        boolean hasGpu = report.getCardBytes() > 0 && report.getCardBytesPerSecond() > 0;
+        return hasGpu
                 ? new GpuMemory(report.getCardBytes(), report.getCardBytesPerSecond())
                 : GpuMemory.NONE;
     }
 
     /**
-     * What lies on a worker's disk.
+     * Converts the shards on the worker's disk.
      *
-     * @throws IllegalArgumentException in a sentence, if the report breaks a bound
+     * @throws IllegalArgumentException if the report exceeds a limit
      */
-    static List<HeldShard> held(WorkerReport report) {
+    static List<HeldShard> heldShards(WorkerReport report) {
         if (report.getHeldCount() > Limits.MAX_HELD_SHARDS) {
             throw new IllegalArgumentException(
                     "a report lists %d shards on a disk; at most %d are taken"
@@ -103,7 +107,7 @@ final class WorkerAdapter {
     }
 
     private static void checkModelId(String modelId) {
-        if (modelId.length() > MAX_MODEL_ID) {
+        if (modelId.length() > MAX_MODEL_ID_LENGTH) {
             throw new IllegalArgumentException("a report names a model longer than any id");
         }
     }
@@ -117,33 +121,33 @@ final class WorkerAdapter {
                 phase(shard.getState()),
                 shard.getBytesDone(),
                 shard.getBytesTotal(),
-                sentence(shard.getFailure()),
-                atLeastZero(shard.getKvCells()),
-                atLeastZero(shard.getKvReserved()),
-                atLeastZero(shard.getSessions()),
-                atLeastZero(shard.getQueuedRows()),
-                atLeastZero(shard.getDecodeMicros()),
+                truncate(shard.getFailure()),
+                saturate(shard.getKvCells()),
+                saturate(shard.getKvReserved()),
+                saturate(shard.getSessions()),
+                saturate(shard.getQueuedRows()),
+                saturate(shard.getDecodeMicros()),
                 shard.getRowsComputed(),
                 new ShardStatus.TokenTimings(
-                        atLeastZero(shard.getLoneDecodeMicros()),
-                        atLeastZero(shard.getLoneTokenMicros()),
-                        atLeastZero(shard.getLoneOutsideMicros()),
-                        atLeastZero(shard.getInnerHopMicros())),
+                        saturate(shard.getLoneDecodeMicros()),
+                        saturate(shard.getLoneTokenMicros()),
+                        saturate(shard.getLoneOutsideMicros()),
+                        saturate(shard.getInnerHopMicros())),
                 new ShardStatus.RepairStats(
                         shard.getRepairs(), shard.getReopened(), shard.getRowsAgain()),
                 new ShardStatus.PrefixCacheStats(
-                        atLeastZero(shard.getResting()),
-                        atLeastZero(shard.getRestingCells()),
+                        saturate(shard.getResting()),
+                        saturate(shard.getRestingCells()),
                         shard.getRowsReused()),
-                new ShardStatus.Draft(shard.getDraftModel(), sentence(shard.getDraftProblem())));
+                new ShardStatus.Draft(shard.getDraftModel(), truncate(shard.getDraftProblem())));
     }
 
-    private static String sentence(String said) {
-        return said.substring(0, Math.min(MAX_FAILURE, said.length()));
+    private static String truncate(String message) {
+        return message.substring(0, Math.min(MAX_MESSAGE_CHARS, message.length()));
     }
 
-    /** Unsigned numbers beyond the int range come out negative; nothing we count is that large. */
-    private static int atLeastZero(int unsigned) {
+    /** Unsigned values above the int range appear negative; no real count is that large. */
+    private static int saturate(int unsigned) {
         return unsigned < 0 ? Integer.MAX_VALUE : unsigned;
     }
 
@@ -173,16 +177,16 @@ final class WorkerAdapter {
                 .setQueuedRows(shard.queuedRows())
                 .setDecodeMicros(shard.decodeMicros())
                 .setRowsComputed(shard.rowsComputed())
-                .setLoneDecodeMicros(shard.pace().loneDecodeMicros())
-                .setLoneTokenMicros(shard.pace().loneTokenMicros())
-                .setLoneOutsideMicros(shard.pace().loneOutsideMicros())
-                .setInnerHopMicros(shard.pace().innerHopMicros())
-                .setRepairs(shard.mending().repairs())
-                .setReopened(shard.mending().reopened())
-                .setRowsAgain(shard.mending().rowsAgain())
-                .setResting(shard.resting().sessions())
-                .setRestingCells(shard.resting().cells())
-                .setRowsReused(shard.resting().rowsReused())
+                .setLoneDecodeMicros(shard.timings().soloDecodeMicros())
+                .setLoneTokenMicros(shard.timings().soloTokenMicros())
+                .setLoneOutsideMicros(shard.timings().soloTransitMicros())
+                .setInnerHopMicros(shard.timings().stageOverheadMicros())
+                .setRepairs(shard.repairStats().repairs())
+                .setReopened(shard.repairStats().reopened())
+                .setRowsAgain(shard.repairStats().rowsRecomputed())
+                .setResting(shard.prefixCache().sessions())
+                .setRestingCells(shard.prefixCache().cells())
+                .setRowsReused(shard.prefixCache().rowsReused())
                 .setDraftModel(shard.draft().modelId())
                 .setDraftProblem(shard.draft().problem())
                 .build();

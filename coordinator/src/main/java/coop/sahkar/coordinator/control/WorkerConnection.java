@@ -31,49 +31,51 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** One worker's stream, from its hello to its end. */
+/** One worker's control stream, from its hello to its end. */
 final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private static final Logger LOG = LoggerFactory.getLogger(WorkerConnection.class);
 
     private enum Phase {
-        /** Nothing was said yet. */
+        /** No message has been received yet. */
         OPENED,
-        /** It said hello and is being registered. */
+        /** The hello was received and the worker is being registered. */
         REGISTERING,
-        /** It is let in; reports count, assignments are sent. */
+        /** The worker is admitted: its reports are applied and it receives assignments. */
         ADMITTED,
-        /** The stream is over. */
+        /** The stream has ended. */
         ENDED
     }
 
-    private final WorkerControlService door;
+    private final WorkerControlService service;
     private final StreamObserver<CoordinatorMessage> out;
     private Phase phase = Phase.OPENED;
     private String workerId = "";
-    private RelayWish wish = RelayWish.RELAY_WISH_UNSPECIFIED;
-    private boolean severalStages;
+    private RelayWish relayMode = RelayWish.RELAY_WISH_UNSPECIFIED;
+    private boolean supportsMultipleStages;
     private boolean extendedSampling;
     private long lease;
-    private Reach told = Reach.TESTING;
+    private Reach sentReach = Reach.TESTING;
     private long admittedAtMillis;
-    private final @Nullable NodeName caller;
-    private SortedSet<Long> toldRevoked = new TreeSet<>();
-    private @Nullable WorkerReport early;
-    private @Nullable Assignment sent;
-    private List<String> toldCoordinators = List.of();
-    private MeasurePeers asked =
+    private final @Nullable NodeName peerName;
+    private SortedSet<Long> sentRevocations = new TreeSet<>();
+    private @Nullable WorkerReport earlyReport;
+    private @Nullable Assignment sentAssignment;
+    private List<String> sentCoordinators = List.of();
+    private MeasurePeers sentMeasurePeers =
             MeasurePeers.newBuilder().setIntervalMillis(LatencyProbePlan.INTERVAL_MILLIS).build();
 
     /**
-     * @param caller whose certificate was shown; null in the open
+     * Creates the connection.
+     *
+     * @param peerName the name in the client certificate; null for plaintext
      */
     WorkerConnection(
-            WorkerControlService door,
+            WorkerControlService service,
             StreamObserver<CoordinatorMessage> out,
-            @Nullable NodeName caller) {
-        this.door = door;
+            @Nullable NodeName peerName) {
+        this.service = service;
         this.out = out;
-        this.caller = caller;
+        this.peerName = peerName;
     }
 
     synchronized String workerId() {
@@ -84,10 +86,10 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     public void onNext(WorkerMessage message) {
         try {
             switch (message.getMessageCase()) {
-                case HELLO -> hello(message.getHello());
-                case REPORT -> report(message.getReport());
-                case LEAVING -> leaving(message.getLeaving().getReason());
-                case LATENCIES -> latencies(message.getLatencies());
+                case HELLO -> onHello(message.getHello());
+                case REPORT -> onReport(message.getReport());
+                case LEAVING -> onLeaving(message.getLeaving().getReason());
+                case LATENCIES -> onLatencies(message.getLatencies());
                 case MESSAGE_NOT_SET ->
                         throw new IllegalArgumentException("a worker sent an empty message");
             }
@@ -96,51 +98,52 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
     }
 
-    private void hello(WorkerHello hello) {
+    private void onHello(WorkerHello hello) {
         WorkerRecord worker;
         synchronized (this) {
             if (phase != Phase.OPENED) {
                 throw new IllegalArgumentException("a worker said hello twice on one stream");
             }
-            Optional<Problem> strange =
-                    ProtocolVersions.check(hello.getProtocol(), "worker " + shown(hello));
-            if (strange.isPresent()) {
-                refuse(strange.get());
+            Optional<Problem> versionProblem =
+                    ProtocolVersions.check(hello.getProtocol(), "worker " + truncatedId(hello));
+            if (versionProblem.isPresent()) {
+                refuse(versionProblem.get());
                 return;
             }
-            if (caller != null && !caller.id().equals(hello.getWorkerId())) {
+            if (peerName != null && !peerName.id().equals(hello.getWorkerId())) {
                 refuse(
                         Problem.of(
                                 Problem.Kind.UNAUTHORIZED,
                                 "worker %s showed the certificate of %s"
-                                        .formatted(shown(hello), caller)));
+                                        .formatted(truncatedId(hello), peerName)));
                 return;
             }
-            worker = WorkerAdapter.worker(hello, door.unixMillis());
+            worker = WorkerAdapter.worker(hello, service.unixMillis());
             phase = Phase.REGISTERING;
             workerId = worker.id();
-            wish = hello.getRelay();
-            severalStages = hello.getSeveralStages();
+            relayMode = hello.getRelay();
+            supportsMultipleStages = hello.getSeveralStages();
             extendedSampling = hello.getExtendedSampling();
         }
-        door.register(this, worker);
+        service.register(this, worker);
     }
 
     /**
-     * Sends a revoked worker away, and tells others who is revoked, if there is news.
+     * Disconnects this worker if its certificate is revoked; otherwise sends it the revocation list
+     * if that has changed.
      *
-     * @return whether it was sent away
+     * @return whether the worker was disconnected
      */
-    synchronized boolean turnedAway(SortedSet<Long> revoked) {
-        if (caller != null && revoked.contains(caller.enrolment())) {
+    synchronized boolean enforceRevocations(SortedSet<Long> revoked) {
+        if (peerName != null && revoked.contains(peerName.enrolment())) {
             refuse(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
-                            "the certificate of %s is revoked".formatted(caller)));
+                            "the certificate of %s is revoked".formatted(peerName)));
             return true;
         }
-        if (phase == Phase.ADMITTED && !revoked.equals(toldRevoked)) {
-            toldRevoked = revoked;
+        if (phase == Phase.ADMITTED && !revoked.equals(sentRevocations)) {
+            sentRevocations = revoked;
             send(
                     CoordinatorMessage.newBuilder()
                             .setRevocations(Revocations.newBuilder().addAllEnrolments(revoked))
@@ -149,136 +152,140 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         return false;
     }
 
-    private static String shown(WorkerHello hello) {
+    private static String truncatedId(WorkerHello hello) {
         String id = hello.getWorkerId();
         return id.substring(0, Math.min(id.length(), Limits.MAX_WORKER_ID));
     }
 
-    /** The worker is registered: it is welcome, and what it reported meanwhile counts. */
+    /** Welcomes the registered worker and applies any report received during registration. */
     synchronized void admit(String id, Welcome welcome) {
         if (phase != Phase.REGISTERING) {
-            door.detached(id, this);
+            service.onDetached(id, this);
             return;
         }
         phase = Phase.ADMITTED;
-        admittedAtMillis = door.attendance().clockMillis();
-        lease = leases().attached(id, severalStages, admittedAtMillis);
+        admittedAtMillis = service.liveness().clockMillis();
+        lease = leases().attached(id, supportsMultipleStages, admittedAtMillis);
         leases().setExtendedSampling(id, lease, extendedSampling);
-        toldCoordinators = List.copyOf(welcome.getCoordinatorsList());
+        sentCoordinators = List.copyOf(welcome.getCoordinatorsList());
         send(CoordinatorMessage.newBuilder().setWelcome(welcome).build());
-        reach();
-        if (early != null) {
-            count(early);
-            early = null;
+        initReachability();
+        if (earlyReport != null) {
+            applyReport(earlyReport);
+            earlyReport = null;
         }
     }
 
-    /** No route goes to a worker that asked to be tried before that has come to something. */
-    private void reach() {
-        switch (wish) {
-            case RELAY_WISH_AUTO -> leases().dialled(workerId, lease, Reach.TESTING);
-            case RELAY_WISH_ALWAYS -> tell(Optional.of("it asked to be relayed to"));
+    /** A worker that requested a reachability probe gets no routes until the probe has a result. */
+    private void initReachability() {
+        switch (relayMode) {
+            case RELAY_WISH_AUTO -> leases().setProbedReach(workerId, lease, Reach.TESTING);
+            case RELAY_WISH_ALWAYS -> updateReachability(Optional.of("it asked to be relayed to"));
             case RELAY_WISH_NEVER, RELAY_WISH_UNSPECIFIED, UNRECOGNIZED -> {}
         }
     }
 
-    /** Whether the worker's endpoint is to be tried. */
-    synchronized boolean wantsDialling() {
-        return phase == Phase.ADMITTED && wish == RelayWish.RELAY_WISH_AUTO;
+    synchronized boolean needsReachabilityProbe() {
+        return phase == Phase.ADMITTED && relayMode == RelayWish.RELAY_WISH_AUTO;
     }
 
     /**
-     * Its endpoint was tried, not for the first time perhaps.
+     * Handles the result of a reachability probe, which may be repeated.
      *
-     * @param fault why it is not reached there; empty when it is
+     * @param error why the worker's endpoint is unreachable; empty if it is reachable
      */
-    synchronized void dialled(Optional<String> fault) {
+    synchronized void onProbeResult(Optional<String> error) {
         if (phase == Phase.ADMITTED) {
-            tell(fault);
+            updateReachability(error);
         }
     }
 
-    private void tell(Optional<String> fault) {
-        Reach found = fault.isEmpty() ? Reach.DIRECT : Reach.UNREACHABLE;
-        if (found == told) {
+    private void updateReachability(Optional<String> error) {
+        Reach reach = error.isEmpty() ? Reach.DIRECT : Reach.UNREACHABLE;
+        if (reach == sentReach) {
             return;
         }
-        told = found;
-        leases().dialled(workerId, lease, found);
+        sentReach = reach;
+        leases().setProbedReach(workerId, lease, reach);
         send(
                 CoordinatorMessage.newBuilder()
                         .setReachability(
                                 Reachability.newBuilder()
-                                        .setReachable(fault.isEmpty())
-                                        .setReason(fault.orElse("")))
+                                        .setReachable(error.isEmpty())
+                                        .setReason(error.orElse("")))
                         .build());
     }
 
-    private synchronized void report(WorkerReport report) {
+    private synchronized void onReport(WorkerReport report) {
         switch (phase) {
             case OPENED -> throw new IllegalArgumentException("a worker reported before its hello");
-            case REGISTERING -> early = report;
-            case ADMITTED -> count(report);
+            case REGISTERING -> earlyReport = report;
+            case ADMITTED -> applyReport(report);
             case ENDED -> {}
         }
     }
 
-    private void count(WorkerReport report) {
+    private void applyReport(WorkerReport report) {
         List<ShardStatus> shards = WorkerAdapter.shards(report);
-        leases().disk(workerId, lease, Math.max(0, report.getDiskBytes()));
-        leases().cards(workerId, lease, WorkerAdapter.cards(report));
+        leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));
+        leases().setGpuMemory(workerId, lease, WorkerAdapter.gpuMemory(report));
         boolean changed =
-                leases().reported(
+                leases().onReport(
                                 workerId,
                                 lease,
                                 report.getGeneration(),
                                 shards,
-                                WorkerAdapter.held(report),
-                                door.attendance().clockMillis());
+                                WorkerAdapter.heldShards(report),
+                                service.liveness().clockMillis());
         if (changed) {
-            door.sendSoon();
+            service.requestSend();
         }
     }
 
-    private synchronized void latencies(PeerLatencies said) {
+    private synchronized void onLatencies(PeerLatencies reported) {
         if (phase == Phase.ADMITTED) {
-            door.latencies()
-                    .reported(workerId, LatencyAdapter.read(said), door.attendance().clockMillis());
+            service.latencies()
+                    .onReport(
+                            workerId,
+                            LatencyAdapter.fromWire(reported),
+                            service.liveness().clockMillis());
         }
     }
 
-    private synchronized void leaving(String reason) {
+    private synchronized void onLeaving(String reason) {
         LOG.info("worker {} is leaving: {}", workerId, reason);
         if (phase == Phase.ADMITTED) {
-            leases().left(workerId, lease);
+            leases().onLeaving(workerId, lease);
         }
     }
 
-    /** Sends an assignment unless it is what was sent last, or is better sent later. */
-    synchronized void assign(Assignment assignment) {
-        long since = door.attendance().clockMillis() - admittedAtMillis;
+    /**
+     * Sends an assignment unless it is unchanged or is an empty first one that should be delayed.
+     */
+    synchronized void sendAssignment(Assignment assignment) {
+        long sinceAdmissionMillis = service.liveness().clockMillis() - admittedAtMillis;
         boolean empty = assignment.getShardsCount() == 0;
-        if (sent == null && FirstAssignment.waits(empty, since)) {
+        if (sentAssignment == null && FirstAssignment.shouldDelay(empty, sinceAdmissionMillis)) {
             return;
         }
-        if (phase == Phase.ADMITTED && !assignment.equals(sent)) {
-            sent = assignment;
+        if (phase == Phase.ADMITTED && !assignment.equals(sentAssignment)) {
+            sentAssignment = assignment;
             send(CoordinatorMessage.newBuilder().setAssignment(assignment).build());
         }
     }
 
-    /** Says which peers to measure unless it was said last. */
-    synchronized void measure(MeasurePeers measure) {
-        if (phase == Phase.ADMITTED && !measure.equals(asked)) {
-            asked = measure;
+    /** Sends the peers whose latency to measure, unless unchanged. */
+    synchronized void sendMeasurePeers(MeasurePeers measure) {
+        if (phase == Phase.ADMITTED && !measure.equals(sentMeasurePeers)) {
+            sentMeasurePeers = measure;
             send(CoordinatorMessage.newBuilder().setMeasure(measure).build());
         }
     }
 
-    /** Says where coordinators are reached unless it was said last. */
-    synchronized void coordinators(List<String> gateways) {
-        if (phase == Phase.ADMITTED && !gateways.equals(toldCoordinators)) {
-            toldCoordinators = gateways;
+    /** Sends the coordinators' addresses, unless unchanged. */
+    synchronized void sendCoordinators(List<String> gateways) {
+        if (phase == Phase.ADMITTED && !gateways.equals(sentCoordinators)) {
+            sentCoordinators = gateways;
             send(
                     CoordinatorMessage.newBuilder()
                             .setCoordinators(Coordinators.newBuilder().addAllGateways(gateways))
@@ -286,7 +293,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
     }
 
-    /** Tells the worker why it cannot stay, and ends the stream. */
+    /** Sends the worker the reason for its rejection and ends the stream. */
     synchronized void refuse(Problem problem) {
         if (phase == Phase.ENDED) {
             return;
@@ -296,9 +303,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         end();
     }
 
-    /** Ends the stream. */
     synchronized void end() {
-        if (finish()) {
+        if (markEnded()) {
             try {
                 out.onCompleted();
             } catch (RuntimeException e) {
@@ -309,7 +315,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
 
     @Override
     public void onError(Throwable failure) {
-        finish();
+        markEnded();
     }
 
     @Override
@@ -317,14 +323,14 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         end();
     }
 
-    private synchronized boolean finish() {
+    private synchronized boolean markEnded() {
         if (phase == Phase.ENDED) {
             return false;
         }
         if (phase == Phase.ADMITTED) {
-            leases().ended(workerId, lease, door.attendance().clockMillis());
-            door.latencies().forget(workerId);
-            door.detached(workerId, this);
+            leases().onStreamClosed(workerId, lease, service.liveness().clockMillis());
+            service.latencies().remove(workerId);
+            service.onDetached(workerId, this);
         }
         phase = Phase.ENDED;
         return true;
@@ -339,6 +345,6 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     }
 
     private LeaseTable leases() {
-        return door.attendance().leases();
+        return service.liveness().leases();
     }
 }

@@ -45,9 +45,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Where workers attach. Lets them in through the log, hears their reports, and tells each what to
- * hold whenever that changes. Registrations wait for the log on virtual threads; assignments are
- * sent by one thread, however many changes call for it.
+ * The gRPC service to which workers attach. It registers them through the log, receives their
+ * reports, and sends each its assignment whenever that changes. Registrations wait for the log on
+ * virtual threads; one thread sends assignments, coalescing changes.
  */
 public final class WorkerControlService extends WorkerControlGrpc.WorkerControlImplBase
         implements AutoCloseable {
@@ -56,33 +56,35 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private final String coordinatorId;
     private final Supplier<List<String>> coordinators;
     private final ReplicatedLog log;
-    private final Liveness attendance;
+    private final Liveness liveness;
     private final LatencyTable latencies;
     private final LongSupplier unixMillis;
     private final RelayTokens tokens;
     private final Predicate<String> placeable;
-    private final ReachabilityProber dialBack;
+    private final ReachabilityProber prober;
     private final Time time;
     private final ExecutorService registrations = Executors.newVirtualThreadPerTaskExecutor();
     private final ScheduledExecutorService sender;
     private final AtomicBoolean sendPending = new AtomicBoolean();
     private final SortedMap<String, WorkerConnection> admitted = new TreeMap<>();
     private long round;
-    private long roundMillis;
+    private long roundStartMillis;
 
     /**
-     * @param coordinators every gateway of the pool as of now, host:port, as told to workers
-     * @param latencies where what workers measure is kept
-     * @param unixMillis the time that registrations are dated with
-     * @param tokens prove to the relay who was let in here
-     * @param transport how workers are dialled back
-     * @param placeable whether a model, by id, can be placed whole, as of the last plan
+     * Creates the service.
+     *
+     * @param coordinators supplies the current host:port of every gateway, as sent to workers
+     * @param latencies stores the workers' measurements
+     * @param unixMillis the clock for registration timestamps
+     * @param tokens issues the relay tokens of admitted workers
+     * @param transport used for reachability probes
+     * @param placeable whether a model, by id, could be fully placed in the last plan
      */
     public WorkerControlService(
             String coordinatorId,
             Supplier<List<String>> coordinators,
             ReplicatedLog log,
-            Liveness attendance,
+            Liveness liveness,
             LatencyTable latencies,
             LongSupplier unixMillis,
             RelayTokens tokens,
@@ -92,18 +94,18 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         this.coordinatorId = coordinatorId;
         this.coordinators = coordinators;
         this.log = log;
-        this.attendance = attendance;
+        this.liveness = liveness;
         this.latencies = latencies;
         this.unixMillis = unixMillis;
         this.tokens = tokens;
         this.time = time;
-        this.dialBack = new ReachabilityProber(transport, time);
+        this.prober = new ReachabilityProber(transport, time);
         this.placeable = placeable;
         this.sender = time.newScheduler("sahkar-assignments");
-        log.onChange(this::sendSoon);
+        log.onChange(this::requestSend);
         var _ =
                 sender.scheduleWithFixedDelay(
-                        this::sendSoon,
+                        this::requestSend,
                         LatencyProbePlan.INTERVAL_MILLIS,
                         LatencyProbePlan.INTERVAL_MILLIS,
                         TimeUnit.MILLISECONDS);
@@ -114,20 +116,20 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return new WorkerConnection(this, out, PeerGate.caller().orElse(null));
     }
 
-    Liveness attendance() {
-        return attendance;
+    Liveness liveness() {
+        return liveness;
     }
 
     LatencyTable latencies() {
         return latencies;
     }
 
-    /** Registers a worker that said hello, without keeping the caller. */
-    void register(WorkerConnection attachment, WorkerRecord worker) {
+    /** Registers a worker asynchronously after its hello. */
+    void register(WorkerConnection connection, WorkerRecord worker) {
         try {
-            registrations.execute(() -> admit(attachment, worker));
+            registrations.execute(() -> admit(connection, worker));
         } catch (RejectedExecutionException e) {
-            attachment.refuse(
+            connection.refuse(
                     Problem.of(Problem.Kind.NOT_LEADER, "this coordinator is shutting down"));
         }
     }
@@ -136,54 +138,57 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return unixMillis.getAsLong();
     }
 
-    private void admit(WorkerConnection attachment, WorkerRecord worker) {
+    private void admit(WorkerConnection connection, WorkerRecord worker) {
         try {
             Exclusion exclusion = log.state().members().excluded().get(worker.id());
             if (exclusion != null) {
-                attachment.refuse(excluded(exclusion));
+                connection.refuse(exclusionProblem(exclusion));
                 return;
             }
-            WorkerRecord known = log.state().workers().get(worker.id());
+            WorkerRecord existing = log.state().workers().get(worker.id());
             Optional<Refusal> refusal =
-                    known != null && known.sameAs(worker)
+                    existing != null && existing.sameAs(worker)
                             ? Optional.empty()
                             : log.propose(new RegisterWorker(worker));
             if (refusal.isPresent()) {
-                attachment.refuse(Problem.of(Problem.Kind.OVERLOADED, refusal.get().message()));
+                connection.refuse(Problem.of(Problem.Kind.OVERLOADED, refusal.get().message()));
                 return;
             }
         } catch (LogUnavailableException e) {
-            attachment.refuse(
+            connection.refuse(
                     Problem.of(
                             Problem.Kind.NOT_LEADER,
                             "the worker cannot be registered now: " + e.getMessage()));
             return;
         }
-        WorkerConnection older;
+        WorkerConnection previous;
         synchronized (admitted) {
-            older = admitted.put(worker.id(), attachment);
+            previous = admitted.put(worker.id(), connection);
         }
-        if (older != null) {
-            older.refuse(
+        if (previous != null) {
+            previous.refuse(
                     Problem.of(
                             Problem.Kind.PROTOCOL,
                             ("worker %s attached again on another stream; if two run with "
                                             + "one --id or one data directory, stop one")
                                     .formatted(worker.id())));
         }
-        attachment.admit(worker.id(), welcome(worker.id()));
-        sendSoon();
-        sendWhenHeld();
-        dialBack.untilFound(
-                worker.id(), worker.endpoint(), attachment::wantsDialling, attachment::dialled);
+        connection.admit(worker.id(), welcome(worker.id()));
+        requestSend();
+        scheduleDelayedSend();
+        prober.probeUntilReachable(
+                worker.id(),
+                worker.endpoint(),
+                connection::needsReachabilityProbe,
+                connection::onProbeResult);
     }
 
-    /** What is kept back from a worker at first is sent in the end. */
-    private void sendWhenHeld() {
+    /** Schedules a send for when a delayed first assignment is due; see {@link FirstAssignment}. */
+    private void scheduleDelayedSend() {
         try {
             var _ =
                     sender.schedule(
-                            this::sendSoon, FirstAssignment.HELD_MILLIS, TimeUnit.MILLISECONDS);
+                            this::requestSend, FirstAssignment.DELAY_MILLIS, TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
             LOG.debug("no assignments are sent any more: the coordinator is closing");
         }
@@ -198,21 +203,21 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 .setLeaseMillis(
                         Math.clamp(
                                 time.stretch(state.policy().leaseMillis()), 0, Integer.MAX_VALUE))
-                .addAllTicketKeys(AssignmentBuilder.keys(state))
+                .addAllTicketKeys(AssignmentBuilder.ticketKeys(state))
                 .addAllCoordinators(coordinators.get())
-                .setRelayToken(UnsafeByteOperations.unsafeWrap(tokens.of(workerId)))
+                .setRelayToken(UnsafeByteOperations.unsafeWrap(tokens.tokenFor(workerId)))
                 .build();
     }
 
-    /** An attachment is over; its worker may have attached anew already. */
-    void detached(String workerId, WorkerConnection attachment) {
+    /** Forgets an ended connection, unless the worker has already reconnected. */
+    void onDetached(String workerId, WorkerConnection connection) {
         synchronized (admitted) {
-            admitted.remove(workerId, attachment);
+            admitted.remove(workerId, connection);
         }
     }
 
-    /** Has assignments compared with what was sent, and sent where they differ. */
-    void sendSoon() {
+    /** Schedules a pass that sends all changed assignments; concurrent requests are coalesced. */
+    void requestSend() {
         if (sendPending.compareAndSet(false, true)) {
             try {
                 sender.execute(this::sendAll);
@@ -224,50 +229,52 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
 
     private void sendAll() {
         sendPending.set(false);
-        List<WorkerConnection> all;
+        List<WorkerConnection> connections;
         synchronized (admitted) {
-            all = new ArrayList<>(admitted.values());
+            connections = new ArrayList<>(admitted.values());
         }
         PoolState state = log.state();
-        SortedMap<String, WorkerPresence> presence = attendance.now();
+        SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         LatencyProbePlan plan =
-                new LatencyProbePlan(state, presence, latencies, attendance.clockMillis());
-        long turn = round();
+                new LatencyProbePlan(state, presence, latencies, liveness.clockMillis());
+        long measureRound = currentRound();
         SortedSet<Long> revoked = new TreeSet<>(state.members().revoked().keySet());
         List<String> gateways = coordinators.get();
         AssignmentBuilder assignments = new AssignmentBuilder(state, presence);
-        for (WorkerConnection attachment : all) {
-            String id = attachment.workerId();
+        for (WorkerConnection connection : connections) {
+            String id = connection.workerId();
             Exclusion exclusion = state.members().excluded().get(id);
             if (exclusion != null) {
-                attachment.refuse(excluded(exclusion));
+                connection.refuse(exclusionProblem(exclusion));
                 continue;
             }
-            if (attachment.turnedAway(revoked)) {
+            if (connection.enforceRevocations(revoked)) {
                 continue;
             }
             Assignment assignment = assignments.of(id);
             WorkerPresence worker = presence.get(id);
-            boolean leaves = worker != null && worker.standing() == State.LEAVING;
-            attachment.assign(
-                    leaves ? AssignmentBuilder.ofLeaver(assignment, placeable) : assignment);
-            attachment.coordinators(gateways);
-            attachment.measure(LatencyAdapter.of(state, plan.peers(id, turn)));
+            boolean leaving = worker != null && worker.state() == State.LEAVING;
+            connection.sendAssignment(
+                    leaving
+                            ? AssignmentBuilder.forLeavingWorker(assignment, placeable)
+                            : assignment);
+            connection.sendCoordinators(gateways);
+            connection.sendMeasurePeers(LatencyAdapter.of(state, plan.peers(id, measureRound)));
         }
     }
 
-    private static Problem excluded(Exclusion exclusion) {
+    private static Problem exclusionProblem(Exclusion exclusion) {
         return Problem.of(
                 Problem.Kind.UNAUTHORIZED,
                 "this pool has excluded %s: %s. Once that is mended, an operator lets it in again with 'sahkar workers readmit %s'"
                         .formatted(exclusion.workerId(), exclusion.reason(), exclusion.workerId()));
     }
 
-    /** Which round of measuring it is; kept by the sending thread. */
-    private long round() {
-        long now = attendance.clockMillis();
-        if (now - roundMillis >= LatencyProbePlan.INTERVAL_MILLIS) {
-            roundMillis = now;
+    /** Returns the current latency measurement round. Confined to the sender thread. */
+    private long currentRound() {
+        long now = liveness.clockMillis();
+        if (now - roundStartMillis >= LatencyProbePlan.INTERVAL_MILLIS) {
+            roundStartMillis = now;
             round++;
         }
         return round;
@@ -277,11 +284,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     public void close() {
         registrations.shutdownNow();
         sender.shutdownNow();
-        List<WorkerConnection> all;
+        List<WorkerConnection> connections;
         synchronized (admitted) {
-            all = new ArrayList<>(admitted.values());
+            connections = new ArrayList<>(admitted.values());
             admitted.clear();
         }
-        all.forEach(WorkerConnection::end);
+        connections.forEach(WorkerConnection::end);
     }
 }

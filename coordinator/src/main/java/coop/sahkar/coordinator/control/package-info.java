@@ -1,4 +1,4 @@
-/** The gRPC services for workers, publishers and people who look. */
+/** The control plane's gRPC services for workers, publishers and status queries. */
 @NullMarked
 package coop.sahkar.coordinator.control;
 

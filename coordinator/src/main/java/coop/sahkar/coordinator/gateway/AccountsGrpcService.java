@@ -49,50 +49,53 @@ import java.util.OptionalLong;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
-/** Accounts over gRPC, for the command line. */
+/** The gRPC service for account and pool administration, used by the command line. */
 final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
-    /** Settings that are changed at once. */
+    /** The maximum number of settings in one request. */
     private static final int MAX_SETTINGS = 256;
 
-    private final AccessControl gate;
-    private final Supplier<PoolStatus> pool;
+    private final AccessControl accessControl;
+    private final Supplier<PoolStatus> poolStatus;
 
     /**
-     * @param pool how it fares now
+     * Creates the service.
+     *
+     * @param poolStatus supplies the current pool status
      */
-    AccountsGrpcService(AccessControl gate, Supplier<PoolStatus> pool) {
-        this.gate = gate;
-        this.pool = pool;
+    AccountsGrpcService(AccessControl accessControl, Supplier<PoolStatus> poolStatus) {
+        this.accessControl = accessControl;
+        this.poolStatus = poolStatus;
     }
 
     @Override
     public void createKey(CreateKeyRequest r, StreamObserver<CreateKeyReply> out) {
-        answer(
+        respond(
                 out,
                 caller -> {
-                    AccountService.CreatedKey made =
-                            gate.desk()
-                                    .create(
+                    AccountService.CreatedKey created =
+                            accessControl
+                                    .accounts()
+                                    .createKey(
                                             caller,
                                             r.getAccount(),
                                             r.getRole(),
                                             r.getTier(),
                                             r.getLabel());
                     return CreateKeyReply.newBuilder()
-                            .setSecret(made.secret())
-                            .setKey(key(made.listed()))
+                            .setSecret(created.secret())
+                            .setKey(key(created.listing()))
                             .build();
                 });
     }
 
     @Override
     public void listKeys(ListKeysRequest request, StreamObserver<ListKeysReply> out) {
-        answer(
+        respond(
                 out,
                 caller ->
                         ListKeysReply.newBuilder()
                                 .addAllKeys(
-                                        gate.desk().keys(caller).stream()
+                                        accessControl.accounts().listKeys(caller).stream()
                                                 .map(AccountsGrpcService::key)
                                                 .toList())
                                 .build());
@@ -100,20 +103,25 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
 
     @Override
     public void revokeKey(RevokeKeyRequest request, StreamObserver<RevokeKeyReply> out) {
-        answer(
+        respond(
                 out,
                 caller ->
                         RevokeKeyReply.newBuilder()
-                                .setKey(key(gate.desk().revoke(caller, request.getKeyId())))
+                                .setKey(
+                                        key(
+                                                accessControl
+                                                        .accounts()
+                                                        .revoke(caller, request.getKeyId())))
                                 .build());
     }
 
     @Override
     public void usage(UsageRequest request, StreamObserver<UsageReply> out) {
-        answer(
+        respond(
                 out,
                 caller ->
-                        gate.used()
+                        accessControl
+                                .usage()
                                 .get()
                                 .map(used -> usage(caller, used))
                                 .orElse(UsageReply.getDefaultInstance()));
@@ -122,12 +130,12 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
     private UsageReply usage(Caller caller, List<UsageSnapshot> all) {
         UsageReply.Builder reply = UsageReply.newBuilder().setLeads(true);
         all.stream()
-                .filter(used -> caller.operator() || used.account().equals(caller.account()))
+                .filter(used -> caller.isOperator() || used.account().equals(caller.account()))
                 .forEach(used ->
                         reply.addAccounts(
                                 AccountUsage.newBuilder()
-                                        .setAccount(gate.desk().nameOf(used.account()))
-                                        .setTier(gate.desk().tierOf(used.account()))
+                                        .setAccount(accessControl.accounts().nameOf(used.account()))
+                                        .setTier(accessControl.accounts().tierOf(used.account()))
                                         .setRequestsThisMinute(used.requestsThisMinute())
                                         .setTokensThisMinute(used.tokensThisMinute())
                                         .setTokensToday(used.tokensToday())
@@ -137,7 +145,7 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
 
     @Override
     public void setPolicy(SetPolicyRequest request, StreamObserver<PolicyReply> out) {
-        answer(
+        respond(
                 out,
                 caller -> {
                     if (request.getSettingsCount() > MAX_SETTINGS
@@ -146,8 +154,9 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                                 "At most %d settings are changed at once.".formatted(MAX_SETTINGS));
                     }
                     return policy(
-                            gate.desk()
-                                    .change(
+                            accessControl
+                                    .accounts()
+                                    .changePolicy(
                                             caller,
                                             settings(request.getSettingsList()),
                                             settings(request.getExpectedList())));
@@ -162,9 +171,9 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
     public void getPolicy(GetPolicyRequest request, StreamObserver<PolicyReply> out) {
         PolicySettings latest;
         try {
-            latest = gate.desk().latestPolicy();
-        } catch (LogUnavailableException away) {
-            fail(out, Status.UNAVAILABLE, String.valueOf(away.getMessage()));
+            latest = accessControl.accounts().latestPolicy();
+        } catch (LogUnavailableException unavailable) {
+            fail(out, Status.UNAVAILABLE, String.valueOf(unavailable.getMessage()));
             return;
         }
         out.onNext(policy(latest));
@@ -173,31 +182,37 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
 
     @Override
     public void giveNotice(GiveNoticeRequest r, StreamObserver<GiveNoticeReply> out) {
-        OptionalLong in =
+        OptionalLong delayMillis =
                 r.hasInMillis()
                         ? OptionalLong.of(r.getInMillis() < 0 ? Long.MAX_VALUE : r.getInMillis())
                         : OptionalLong.empty();
-        answer(
+        respond(
                 out,
                 caller -> {
                     ModelRecord model =
                             r.getStays()
-                                    ? gate.desk().takeNoticeBack(caller, r.getModel())
-                                    : gate.desk().giveNotice(caller, r.getModel(), in);
+                                    ? accessControl
+                                            .accounts()
+                                            .cancelWithdrawal(caller, r.getModel())
+                                    : accessControl
+                                            .accounts()
+                                            .scheduleWithdrawal(caller, r.getModel(), delayMillis);
                     return GiveNoticeReply.newBuilder()
                             .setModelId(model.id())
-                            .setGoneAtMillis(model.goneAtMillis())
+                            .setGoneAtMillis(model.withdrawnAtMillis())
                             .build();
                 });
     }
 
     @Override
     public void setDraftModel(SetDraftModelRequest r, StreamObserver<SetDraftModelReply> out) {
-        answer(
+        respond(
                 out,
                 caller -> {
                     ModelRecord model =
-                            gate.desk().setDraftModel(caller, r.getModel(), r.getDraftModel());
+                            accessControl
+                                    .accounts()
+                                    .setDraftModel(caller, r.getModel(), r.getDraftModel());
                     return SetDraftModelReply.newBuilder()
                             .setModelId(model.id())
                             .setDraftModelId(model.draftModelId())
@@ -207,13 +222,16 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
 
     @Override
     public void excludeWorker(ExcludeWorkerRequest r, StreamObserver<ExcludeWorkerReply> out) {
-        answer(
+        respond(
                 out,
                 caller -> {
                     if (r.getReadmit()) {
-                        gate.desk().assembly().readmit(caller, r.getWorkerId());
+                        accessControl.accounts().assembly().readmit(caller, r.getWorkerId());
                     } else {
-                        gate.desk().assembly().exclude(caller, r.getWorkerId(), r.getReason());
+                        accessControl
+                                .accounts()
+                                .assembly()
+                                .exclude(caller, r.getWorkerId(), r.getReason());
                     }
                     return ExcludeWorkerReply.getDefaultInstance();
                 });
@@ -221,18 +239,17 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
 
     @Override
     public void forgetWorker(ForgetWorkerRequest r, StreamObserver<ForgetWorkerReply> out) {
-        answer(
+        respond(
                 out,
                 caller -> {
-                    boolean here = present(pool.get(), r.getWorkerId());
-                    gate.desk().assembly().forget(caller, r.getWorkerId(), here);
+                    boolean online = isOnline(poolStatus.get(), r.getWorkerId());
+                    accessControl.accounts().assembly().forget(caller, r.getWorkerId(), online);
                     return ForgetWorkerReply.getDefaultInstance();
                 });
     }
 
-    /** Whether a worker is here now. */
-    static boolean present(PoolStatus pool, String workerId) {
-        return pool.getWorkersList().stream()
+    static boolean isOnline(PoolStatus poolStatus, String workerId) {
+        return poolStatus.getWorkersList().stream()
                 .filter(WorkerStatus::getPresent)
                 .anyMatch(worker -> worker.getHello().getWorkerId().equals(workerId));
     }
@@ -240,12 +257,13 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
     @Override
     public void listProposals(
             ListProposalsRequest request, StreamObserver<ListProposalsReply> out) {
-        AccountService desk = gate.desk();
+        AccountService accounts = accessControl.accounts();
         out.onNext(
                 ListProposalsReply.newBuilder()
                         .addAllProposals(
-                                desk.assembly().proposals().stream()
-                                        .map(proposal -> ProposalMessages.message(desk, proposal))
+                                accounts.assembly().proposals().stream()
+                                        .map(proposal ->
+                                                ProposalMessages.toMessage(accounts, proposal))
                                         .toList())
                         .build());
         out.onCompleted();
@@ -257,22 +275,26 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                 r.getChangesList().stream()
                         .map(setting -> new Change(setting.getName(), setting.getValue()))
                         .toList();
-        answer(
+        respond(
                 out,
                 caller ->
-                        ProposalMessages.message(
-                                gate.desk(),
-                                gate.desk().assembly().propose(caller, r.getWhy(), changes)));
+                        ProposalMessages.toMessage(
+                                accessControl.accounts(),
+                                accessControl
+                                        .accounts()
+                                        .assembly()
+                                        .propose(caller, r.getWhy(), changes)));
     }
 
     @Override
     public void vote(VoteRequest r, StreamObserver<ProposalMessage> out) {
-        answer(
+        respond(
                 out,
                 caller ->
-                        ProposalMessages.message(
-                                gate.desk(),
-                                gate.desk()
+                        ProposalMessages.toMessage(
+                                accessControl.accounts(),
+                                accessControl
+                                        .accounts()
                                         .assembly()
                                         .vote(caller, r.getProposalId(), r.getInFavour())));
     }
@@ -286,20 +308,21 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
         return reply.build();
     }
 
-    private static KeyMessage key(AccountService.KeyListing listed) {
+    private static KeyMessage key(AccountService.KeyListing listing) {
         return KeyMessage.newBuilder()
-                .setId(listed.key().id())
-                .setAccount(listed.account().name())
-                .setRole(listed.key().roleFor(listed.account()).word())
-                .setTier(listed.account().tier())
-                .setLabel(listed.key().label())
-                .setCreatedAtMillis(listed.key().createdAtMillis())
-                .setRevokedAtMillis(listed.key().revokedAtMillis())
+                .setId(listing.key().id())
+                .setAccount(listing.account().name())
+                .setRole(listing.key().roleFor(listing.account()).label())
+                .setTier(listing.account().tier())
+                .setLabel(listing.key().label())
+                .setCreatedAtMillis(listing.key().createdAtMillis())
+                .setRevokedAtMillis(listing.key().revokedAtMillis())
                 .build();
     }
 
-    private <T> void answer(StreamObserver<T> out, Function<Caller, T> work) {
-        switch (Callers.identify(gate.doorkeeper(), ServiceRequestContext.current())) {
+    private <T> void respond(StreamObserver<T> out, Function<Caller, T> handler) {
+        switch (Callers.authenticate(
+                accessControl.authenticator(), ServiceRequestContext.current())) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) ->
                     fail(
                             out,
@@ -307,30 +330,32 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                                     ? Status.UNAUTHENTICATED
                                     : Status.UNAVAILABLE,
                             problem.message());
-            case ApiKeyAuthenticator.Result.Accepted(Caller caller) -> answer(out, caller, work);
+            case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
+                    respond(out, caller, handler);
         }
     }
 
-    private static <T> void answer(StreamObserver<T> out, Caller caller, Function<Caller, T> work) {
+    private static <T> void respond(
+            StreamObserver<T> out, Caller caller, Function<Caller, T> handler) {
         try {
-            out.onNext(work.apply(caller));
+            out.onNext(handler.apply(caller));
             out.onCompleted();
         } catch (AccountService.RefusedException refused) {
             Status status =
-                    switch (refused.why()) {
+                    switch (refused.reason()) {
                         case FORBIDDEN -> Status.PERMISSION_DENIED;
-                        case WRONG -> Status.INVALID_ARGUMENT;
-                        case OVERTAKEN -> Status.ABORTED;
+                        case INVALID -> Status.INVALID_ARGUMENT;
+                        case CONFLICT -> Status.ABORTED;
                     };
             fail(out, status, String.valueOf(refused.getMessage()));
-        } catch (IllegalArgumentException wrong) {
-            fail(out, Status.INVALID_ARGUMENT, String.valueOf(wrong.getMessage()));
-        } catch (LogUnavailableException away) {
-            fail(out, Status.UNAVAILABLE, String.valueOf(away.getMessage()));
+        } catch (IllegalArgumentException invalid) {
+            fail(out, Status.INVALID_ARGUMENT, String.valueOf(invalid.getMessage()));
+        } catch (LogUnavailableException unavailable) {
+            fail(out, Status.UNAVAILABLE, String.valueOf(unavailable.getMessage()));
         }
     }
 
-    private static void fail(StreamObserver<?> out, Status status, String sentence) {
-        out.onError(status.withDescription(sentence).asRuntimeException());
+    private static void fail(StreamObserver<?> out, Status status, String message) {
+        out.onError(status.withDescription(message).asRuntimeException());
     }
 }

@@ -13,28 +13,27 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * A path whose calls the desks decide about, just as those of the command line: who may do what,
- * and what the log says to it. The caller is known by the key in a header and by nothing else, so
- * no other site can act for somebody whose browser keeps one.
+ * An administrative HTTP path that dispatches by method and maps refusals to HTTP errors.
+ * Authorization and replication go through the same services as the command line's requests. The
+ * caller is identified only by the API key in a header, so another site cannot forge requests from
+ * a browser that stores one.
  */
 final class AdminEndpoint extends JsonService {
-    private static final int RETRY_MILLIS = 2_000;
+    private static final int RETRY_AFTER_MILLIS = 2_000;
 
-    private final Map<HttpMethod, Handler> calls;
+    private final Map<HttpMethod, Handler> handlers;
 
-    /** One thing that can be asked there. It may wait for the log. */
+    /** Handles one HTTP method of the path. May block on the replicated log. */
     @FunctionalInterface
     interface Handler {
-        /** Does it, and tells what came of it. */
-        HttpResponse answer(AdminRequest asked);
+        HttpResponse handle(AdminRequest request);
     }
 
-    /** A request that has come, and whose it is. */
+    /** An authenticated request. */
     record AdminRequest(
             Caller caller, ServiceRequestContext context, AggregatedHttpRequest request) {
-        /** What its path names. */
-        String named(String part) {
-            return String.valueOf(context.pathParam(part));
+        String pathParam(String name) {
+            return String.valueOf(context.pathParam(name));
         }
 
         JsonFields body() {
@@ -42,53 +41,55 @@ final class AdminEndpoint extends JsonService {
         }
     }
 
-    AdminEndpoint(Map<HttpMethod, Handler> calls) {
-        this.calls = calls;
+    AdminEndpoint(Map<HttpMethod, Handler> handlers) {
+        this.handlers = handlers;
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
-        Handler call = calls.get(whole.method());
-        if (call == null) {
-            String taken =
-                    calls.keySet().stream()
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest request) {
+        Handler handler = handlers.get(request.method());
+        if (handler == null) {
+            String allowed =
+                    handlers.keySet().stream()
                             .map(HttpMethod::name)
                             .sorted()
                             .collect(Collectors.joining(" or "));
-            return OpenAiErrors.plain(
-                    405, "This path takes %s, not %s.".formatted(taken, whole.method()), null);
+            return OpenAiErrors.httpError(
+                    405, "This path takes %s, not %s.".formatted(allowed, request.method()), null);
         }
         Caller caller = Callers.of(context);
         try {
-            return call.answer(new AdminRequest(caller, context, whole));
+            return handler.handle(new AdminRequest(caller, context, request));
         } catch (AccountService.RefusedException refused) {
-            return refused(caller, refused.why(), String.valueOf(refused.getMessage()));
-        } catch (InvalidRequestException wrong) {
-            return OpenAiErrors.response(wrong.problem());
-        } catch (IllegalArgumentException wrong) {
-            return refused(caller, AccountService.Reason.WRONG, String.valueOf(wrong.getMessage()));
+            return refused(caller, refused.reason(), String.valueOf(refused.getMessage()));
+        } catch (InvalidRequestException invalid) {
+            return OpenAiErrors.response(invalid.problem());
+        } catch (IllegalArgumentException invalid) {
+            return refused(
+                    caller, AccountService.Reason.INVALID, String.valueOf(invalid.getMessage()));
         } catch (StatusRuntimeException refused) {
-            return OpenAiErrors.plain(
+            return OpenAiErrors.httpError(
                     503, "%s.".formatted(refused.getStatus().getDescription()), null);
-        } catch (LogUnavailableException away) {
+        } catch (LogUnavailableException unavailable) {
             return OpenAiErrors.response(
                     new Problem(
                             Problem.Kind.NOT_LEADER,
-                            String.valueOf(away.getMessage()),
+                            String.valueOf(unavailable.getMessage()),
                             "",
-                            RETRY_MILLIS));
+                            RETRY_AFTER_MILLIS));
         }
     }
 
-    private static HttpResponse refused(Caller caller, AccountService.Reason why, String sentence) {
-        return switch (why) {
+    private static HttpResponse refused(
+            Caller caller, AccountService.Reason reason, String message) {
+        return switch (reason) {
             case FORBIDDEN ->
-                    caller.keyed()
-                            ? OpenAiErrors.forbidden(sentence, "")
-                            : OpenAiErrors.response(
-                                    Problem.of(Problem.Kind.UNAUTHORIZED, sentence));
-            case WRONG -> OpenAiErrors.response(Problem.of(Problem.Kind.INVALID_REQUEST, sentence));
-            case OVERTAKEN -> OpenAiErrors.plain(409, sentence, "overtaken");
+                    caller.authenticated()
+                            ? OpenAiErrors.forbidden(message, "")
+                            : OpenAiErrors.response(Problem.of(Problem.Kind.UNAUTHORIZED, message));
+            case INVALID ->
+                    OpenAiErrors.response(Problem.of(Problem.Kind.INVALID_REQUEST, message));
+            case CONFLICT -> OpenAiErrors.httpError(409, message, "overtaken");
         };
     }
 }

@@ -19,129 +19,136 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets generations in where a chain of workers has room for them, and lets the others wait, a
- * bounded number for a bounded time, in fair turns. Room is looked for when somebody leaves, and
- * again and again, since workers and other coordinators give room back too. Thread-safe; nobody is
- * answered while its lock is held.
+ * Admits a generation when a route has capacity for it. Other requests wait in a fair queue of
+ * limited length, for a limited time.
+ *
+ * <p>Capacity is checked when a generation ends, and also periodically, because workers and other
+ * coordinators free capacity too. Thread-safe; callbacks never run under the lock.
  */
 final class AdmissionController {
-    /** Pause between two looks for room while somebody waits. */
-    static final int LOOK_MILLIS = 200;
+    /** The interval between capacity checks while requests are waiting. */
+    static final int POLL_MILLIS = 200;
 
     private final GatewayPool pool;
     private final ScheduledExecutorService timer;
     private final LongSupplier clockMillis;
     private final AdmissionQueue<Entry> queue;
-    private final Map<Applicant, Entry> inside = new LinkedHashMap<>();
-    private boolean looking;
+    private final Map<Applicant, Entry> admitted = new LinkedHashMap<>();
+    private boolean pollScheduled;
     private boolean closed;
 
-    /** Who wants to be let in. */
+    /** A request that asks for admission. */
     interface Applicant {
-        /** A route to go, or why there is none. Called at most once for each time it asked. */
-        void routed(RouteResult answer);
+        /** Receives a route, or the reason why there is none. Called at most once per enqueue. */
+        void onRouted(RouteResult result);
     }
 
-    private record Entry(Applicant who, String account, RouteQuery wish, long sinceMillis) {
+    private record Entry(
+            Applicant applicant, String account, RouteQuery request, long sinceMillis) {
         Waiter<Entry> waiter() {
-            return new Waiter<>(this, account, wish.model(), sinceMillis);
+            return new Waiter<>(this, account, request.model(), sinceMillis);
         }
     }
 
-    private record Reply(Applicant who, RouteResult answer) {}
+    private record Reply(Applicant applicant, RouteResult result) {}
 
     AdmissionController(
             GatewayPool pool, ScheduledExecutorService timer, LongSupplier clockMillis) {
         this.pool = pool;
         this.timer = timer;
         this.clockMillis = clockMillis;
-        this.queue = new AdmissionQueue<>(account -> pool.usage().turnWeight(account));
+        this.queue = new AdmissionQueue<>(account -> pool.usage().schedulingWeight(account));
     }
 
-    /** Draws a route; where the bound counts bytes and does not fit, without one. */
-    static RouteResult draw(RouteSelector desk, RouteQuery wish) {
-        RouteResult answer = desk.draw(wish);
+    /** Selects a route. If the estimated size exceeds the context, retries without a size. */
+    static RouteResult selectRoute(RouteSelector routes, RouteQuery request) {
+        RouteResult result = routes.select(request);
         boolean tooLong =
-                answer instanceof RouteResult.NoRoute(var problem, var _)
+                result instanceof RouteResult.NoRoute(var problem, var _)
                         && problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
-        // The bound counts bytes: the request may fit, and the head, which counts tokens, decides.
-        return tooLong && wish.positions() > 0 ? desk.draw(wish.withPositions(0)) : answer;
+        // The estimate counts bytes, so the request may still fit. The head counts tokens and
+        // decides.
+        return tooLong && request.positions() > 0
+                ? routes.select(request.withPositions(0))
+                : result;
     }
 
     /**
-     * Somebody asks to be let in; it is answered at once or later. It leaves by {@link #left}.
+     * Asks for admission; the applicant is notified immediately or later. It must call {@link
+     * #release} when done.
      *
-     * @param account whom it takes its turn for
+     * @param account the account used for fair queuing
      */
-    void enter(Applicant who, String account, RouteQuery wish) {
+    void enqueue(Applicant applicant, String account, RouteQuery request) {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
-            Entry asking = new Entry(who, account, wish, clockMillis.getAsLong());
-            boolean behindOthers = queue.waitsFor(wish.model());
-            queue.add(asking.waiter());
-            Map<String, Problem> full = behindOthers ? Map.of() : serve(replies);
-            if (!inside.containsKey(who)
-                    && (closed || queue.tooLong(account, pool.maxWaitingGenerations()))) {
-                queue.removeIf(waiter -> waiter.who().equals(asking));
-                replies.add(new Reply(who, refusal(full.get(wish.model()))));
+            Entry entry = new Entry(applicant, account, request, clockMillis.getAsLong());
+            boolean othersWaiting = queue.hasWaiters(request.model());
+            queue.add(entry.waiter());
+            Map<String, Problem> full = othersWaiting ? Map.of() : admitWaiting(replies);
+            if (!admitted.containsKey(applicant)
+                    && (closed || queue.isOverLimit(account, pool.maxWaitingGenerations()))) {
+                queue.removeIf(waiter -> waiter.item().equals(entry));
+                replies.add(new Reply(applicant, reject(full.get(request.model()))));
             }
-            lookLater();
+            schedulePoll();
         }
-        reply(replies);
+        sendReplies(replies);
     }
 
     /**
-     * Somebody who was let in found its workers full after all: it waits on, ahead of the others of
-     * its account.
+     * Requeues an admitted request whose workers turned out to be full, ahead of the others of its
+     * account.
      *
-     * @return false when it has waited for long enough, or nobody may wait; it is not answered then
+     * @return false if it has timed out or queuing is disabled; the applicant is not notified then
      */
-    synchronized boolean again(Applicant who, RouteQuery wish) {
-        Entry before = inside.get(who);
+    synchronized boolean requeue(Applicant applicant, RouteQuery request) {
+        Entry previous = admitted.get(applicant);
         long now = clockMillis.getAsLong();
-        if (before == null || closed || pool.maxWaitingGenerations() == 0 || late(before, now)) {
+        if (previous == null
+                || closed
+                || pool.maxWaitingGenerations() == 0
+                || hasTimedOut(previous, now)) {
             return false;
         }
-        Entry asking = new Entry(who, before.account(), wish, before.sinceMillis());
-        inside.put(who, asking);
-        queue.addFirst(asking.waiter());
-        lookLater();
+        Entry entry = new Entry(applicant, previous.account(), request, previous.sinceMillis());
+        admitted.put(applicant, entry);
+        queue.addFirst(entry.waiter());
+        schedulePoll();
         return true;
     }
 
-    /** Somebody goes on who was let in at another coordinator: it has its place already. */
-    synchronized void goOn(Applicant who, String account, RouteQuery wish) {
-        inside.put(who, new Entry(who, account, wish, clockMillis.getAsLong()));
+    /** Admits, without queuing, a generation that another coordinator had admitted. */
+    synchronized void admitResumed(Applicant applicant, String account, RouteQuery request) {
+        admitted.put(applicant, new Entry(applicant, account, request, clockMillis.getAsLong()));
     }
 
-    /** Somebody is done, or has given up. */
-    void left(Applicant who) {
+    /** Removes an applicant that has finished or given up, and admits waiting ones. */
+    void release(Applicant applicant) {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
-            queue.removeIf(waiter -> waiter.who().who().equals(who));
-            if (inside.remove(who) != null) {
-                serve(replies);
+            queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
+            if (admitted.remove(applicant) != null) {
+                admitWaiting(replies);
             }
         }
-        reply(replies);
+        sendReplies(replies);
     }
 
-    /** Generations let in. */
-    synchronized int inside() {
-        return inside.size();
+    synchronized int admittedCount() {
+        return admitted.size();
     }
 
-    /** Requests that wait. */
-    synchronized int waiting() {
+    synchronized int queuedCount() {
         return queue.size();
     }
 
-    /** About whose turn it is before this one's, itself included; 0 if it does not wait. */
-    synchronized int place(Applicant who) {
-        return queue.place(waiter -> waiter.who().who().equals(who));
+    /** Returns the approximate 1-based queue position; 0 if the applicant is not queued. */
+    synchronized int queuePosition(Applicant applicant) {
+        return queue.position(waiter -> waiter.item().applicant().equals(applicant));
     }
 
-    /** Lets nobody in any more; those who wait are refused. */
+    /** Stops admitting and rejects all queued requests. */
     void close() {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
@@ -149,107 +156,111 @@ final class AdmissionController {
             for (Waiter<Entry> waiter : queue.removeIf(_ -> true)) {
                 replies.add(
                         new Reply(
-                                waiter.who().who(),
-                                new RouteResult.NoRoute(Problems.coordinatorStops())));
+                                waiter.item().applicant(),
+                                new RouteResult.NoRoute(Problems.coordinatorStopping())));
             }
         }
-        reply(replies);
+        sendReplies(replies);
     }
 
     /**
-     * Gives room to whoever's turn it is until there is none.
+     * Admits requests in queue order until capacity runs out.
      *
-     * @return the models without room, and what the desk said of each
+     * @return the models without capacity, each with the reason
      */
-    private Map<String, Problem> serve(List<Reply> replies) {
+    private Map<String, Problem> admitWaiting(List<Reply> replies) {
         Map<String, Problem> full = new LinkedHashMap<>();
         Set<String> skipped = new TreeSet<>();
         Optional<Waiter<Entry>> next = queue.next(skipped);
         while (next.isPresent()) {
-            Entry asking = next.get().who();
-            Problem refused = tryServe(next.get(), asking, replies);
-            if (refused != null) {
-                full.put(asking.wish().model(), refused);
-                skipped.add(asking.wish().model());
+            Entry entry = next.get().item();
+            Problem rejection = tryAdmit(next.get(), entry, replies);
+            if (rejection != null) {
+                full.put(entry.request().model(), rejection);
+                skipped.add(entry.request().model());
             }
             next = queue.next(skipped);
         }
         return full;
     }
 
-    private @Nullable Problem tryServe(Waiter<Entry> waiter, Entry asking, List<Reply> replies) {
-        int most = pool.maxConcurrentGenerations();
-        if (!inside.containsKey(asking.who()) && inside.size() >= most) {
+    private @Nullable Problem tryAdmit(Waiter<Entry> waiter, Entry entry, List<Reply> replies) {
+        int maxRunning = pool.maxConcurrentGenerations();
+        if (!admitted.containsKey(entry.applicant()) && admitted.size() >= maxRunning) {
             return Problem.of(
                     Problem.Kind.OVERLOADED,
                     "%d generations are running, as many as this coordinator allows; try again soon."
-                            .formatted(most));
+                            .formatted(maxRunning));
         }
-        RouteResult answer = draw(pool.routes(), asking.wish());
-        if (answer instanceof RouteResult.NoRoute(var problem, var _) && waits(asking, problem)) {
+        RouteResult result = selectRoute(pool.routes(), entry.request());
+        if (result instanceof RouteResult.NoRoute(var problem, var _)
+                && shouldWait(entry, problem)) {
             return problem;
         }
-        queue.served(waiter, clockMillis.getAsLong());
-        inside.put(asking.who(), asking);
-        replies.add(new Reply(asking.who(), answer));
+        queue.markServed(waiter, clockMillis.getAsLong());
+        admitted.put(entry.applicant(), entry);
+        replies.add(new Reply(entry.applicant(), result));
         return null;
     }
 
-    /** Whether time is likely to help: there is no room, or this coordinator has just started. */
-    private boolean waits(Entry asking, Problem problem) {
+    /**
+     * True if waiting is likely to help: the workers are full, or this coordinator has just
+     * started.
+     */
+    private boolean shouldWait(Entry entry, Problem problem) {
         return switch (problem.kind()) {
             case OVERLOADED -> true;
-            case MODEL_INCOMPLETE -> pool.awaitsWorkers(asking.wish().model());
+            case MODEL_INCOMPLETE -> pool.isAwaitingWorkers(entry.request().model());
             default -> false;
         };
     }
 
-    private RouteResult refusal(@Nullable Problem said) {
+    private RouteResult reject(@Nullable Problem cause) {
         if (closed) {
-            return new RouteResult.NoRoute(Problems.coordinatorStops());
+            return new RouteResult.NoRoute(Problems.coordinatorStopping());
         }
-        int retry = queue.retryAfterMillis(clockMillis.getAsLong());
-        return said == null
-                ? new RouteResult.NoRoute(Problems.queueFull(retry))
-                : new RouteResult.NoRoute(Problems.later(said, retry));
+        int retryMillis = queue.retryAfterMillis(clockMillis.getAsLong());
+        return cause == null
+                ? new RouteResult.NoRoute(Problems.queueFull(retryMillis))
+                : new RouteResult.NoRoute(Problems.withMinRetryDelay(cause, retryMillis));
     }
 
-    private boolean late(Entry asking, long nowMillis) {
-        return nowMillis - asking.sinceMillis() >= pool.maxWaitMillis();
+    private boolean hasTimedOut(Entry entry, long nowMillis) {
+        return nowMillis - entry.sinceMillis() >= pool.maxWaitMillis();
     }
 
-    private void lookLater() {
-        if (queue.size() > 0 && !looking && !closed) {
-            looking = true;
+    private void schedulePoll() {
+        if (queue.size() > 0 && !pollScheduled && !closed) {
+            pollScheduled = true;
             try {
-                var _ = timer.schedule(this::look, LOOK_MILLIS, TimeUnit.MILLISECONDS);
+                var _ = timer.schedule(this::poll, POLL_MILLIS, TimeUnit.MILLISECONDS);
             } catch (RejectedExecutionException closing) {
-                looking = false; // the runner refuses whoever waits
+                pollScheduled = false; // closing: the runner rejects queued requests
             }
         }
     }
 
-    private void look() {
+    private void poll() {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
-            looking = false;
-            serve(replies);
+            pollScheduled = false;
+            admitWaiting(replies);
             long now = clockMillis.getAsLong();
-            for (Waiter<Entry> waiter : queue.removeIf(w -> late(w.who(), now))) {
+            for (Waiter<Entry> waiter : queue.removeIf(w -> hasTimedOut(w.item(), now))) {
                 replies.add(
                         new Reply(
-                                waiter.who().who(),
+                                waiter.item().applicant(),
                                 new RouteResult.NoRoute(
-                                        Problems.waitedTooLong(
+                                        Problems.queueTimeout(
                                                 pool.maxWaitMillis(),
                                                 queue.retryAfterMillis(now)))));
             }
-            lookLater();
+            schedulePoll();
         }
-        reply(replies);
+        sendReplies(replies);
     }
 
-    private static void reply(List<Reply> replies) {
-        replies.forEach(reply -> reply.who().routed(reply.answer()));
+    private static void sendReplies(List<Reply> replies) {
+        replies.forEach(reply -> reply.applicant().onRouted(reply.result()));
     }
 }

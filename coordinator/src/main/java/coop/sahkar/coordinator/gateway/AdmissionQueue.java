@@ -16,115 +16,120 @@ import java.util.function.ToIntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Who waits for room, and whose turn it is. Pure; owned by one lock.
+ * A weighted fair queue of requests waiting for capacity. Pure; guarded by its owner's lock.
  *
- * <p>Accounts take turns, in proportion to their weights: whoever comes or was served gets a place
- * so far behind the turn that was served last as its weight says, however many requests it has. Of
- * two with the same weight, whoever was served goes behind the other. Every account's turn comes,
- * since the places of others only grow. Within an account the oldest goes first. Where a model has
- * no room for whoever's turn it is, everybody behind who wants that model waits too, so that small
- * requests do not keep a large one waiting for ever; other models go on.
+ * <p>Accounts are served by stride scheduling. An account that arrives or has just been served gets
+ * a pass one stride after the pass served last, however many requests it has; the stride is
+ * inversely proportional to its weight. Ties go to the account that has waited longer. No account
+ * starves, because passes only grow. Within an account, the oldest request goes first.
  *
- * @param <T> who waits
+ * <p>If a model has no capacity for the next request, later requests for that model wait too, so
+ * that small requests cannot starve a large one. Other models are unaffected.
+ *
+ * @param <T> the queued item
  */
 final class AdmissionQueue<T> {
     /** No account may fill more than half of the queue. */
     private static final int SHARES = 2;
 
-    /** Times of service that the rate is taken from. */
+    /** The number of recent admissions used to estimate the service rate. */
     private static final int RATE_WINDOW = 16;
 
-    private static final long LEAST_RETRY_MILLIS = 1_000;
-    private static final long MOST_RETRY_MILLIS = 60_000;
+    private static final long MIN_RETRY_MILLIS = 1_000;
+    private static final long MAX_RETRY_MILLIS = 60_000;
 
-    /** How far an account of weight 1 goes back when it was served. */
-    private static final long LONGEST_STRIDE = 1L << 20;
+    /** The stride of an account with weight 1. */
+    private static final long MAX_STRIDE = 1L << 20;
 
     private final ToIntFunction<String> weights;
     private final SortedMap<String, AccountQueue<T>> byAccount = new TreeMap<>();
-    private final TreeSet<AccountQueue<T>> byPlace =
+    private final TreeSet<AccountQueue<T>> byPass =
             new TreeSet<>(
-                    Comparator.comparingLong((AccountQueue<T> turn) -> turn.place)
-                            .thenComparingLong(turn -> turn.arrival));
+                    Comparator.comparingLong((AccountQueue<T> queue) -> queue.pass)
+                            .thenComparingLong(queue -> queue.arrival));
     private final Deque<Long> servedMillis = new ArrayDeque<>();
-    private long servedPlace;
+    private long globalPass;
     private long arrivals;
     private int size;
 
     /**
-     * Somebody who waits.
+     * A queued request.
      *
-     * @param account who takes turns with others
-     * @param model what it waits for
-     * @param sinceMillis since when
+     * @param account the account used for fair queuing
+     * @param model the requested model
+     * @param sinceMillis when it started waiting
      */
-    record Waiter<T>(T who, String account, String model, long sinceMillis) {}
+    record Waiter<T>(T item, String account, String model, long sinceMillis) {}
 
-    /** One account's requests, and its place among the accounts. */
+    /** One account's requests and its pass, which orders the accounts. */
     private static final class AccountQueue<T> {
         private final String account;
         private final Deque<Waiter<T>> waiters = new ArrayDeque<>();
-        private final long place;
+        private final long pass;
         private final long arrival;
 
-        AccountQueue(String account, long place, long arrival) {
+        AccountQueue(String account, long pass, long arrival) {
             this.account = account;
-            this.place = place;
+            this.pass = pass;
             this.arrival = arrival;
         }
     }
 
     /**
-     * @param weights turns of an account against those of others; at least 1
+     * Creates an empty queue.
+     *
+     * @param weights returns an account's relative share; at least 1
      */
     AdmissionQueue(ToIntFunction<String> weights) {
         this.weights = weights;
     }
 
-    /** Lets somebody wait, behind the others of its account. */
+    /** Queues a request after the others of its account. */
     void add(Waiter<T> waiter) {
-        turn(waiter.account()).waiters.addLast(waiter);
+        queueFor(waiter.account()).waiters.addLast(waiter);
         size++;
-    }
-
-    /** The same, but before the others of its account: it had its turn, and got nothing for it. */
-    void addFirst(Waiter<T> waiter) {
-        turn(waiter.account()).waiters.addFirst(waiter);
-        size++;
-    }
-
-    private AccountQueue<T> turn(String account) {
-        AccountQueue<T> turn = byAccount.get(account);
-        if (turn == null) {
-            long stride = LONGEST_STRIDE / Math.max(1, weights.applyAsInt(account));
-            turn = new AccountQueue<>(account, servedPlace + stride, arrivals++);
-            byAccount.put(account, turn);
-            byPlace.add(turn);
-        }
-        return turn;
-    }
-
-    private void forget(AccountQueue<T> turn) {
-        byAccount.remove(turn.account);
-        byPlace.remove(turn);
-    }
-
-    /** Whether the queue, or the account's part of it, is longer than it may be. */
-    boolean tooLong(String account, int most) {
-        int share = (most + SHARES - 1) / SHARES;
-        AccountQueue<T> own = byAccount.get(account);
-        return size > most || (own != null && own.waiters.size() > share);
     }
 
     /**
-     * Whose turn it is.
-     *
-     * @param full models that have no room
+     * Queues a request before the others of its account, because its last admission was in vain.
      */
-    Optional<Waiter<T>> next(Set<String> full) {
-        for (AccountQueue<T> turn : byPlace) {
-            for (Waiter<T> waiter : turn.waiters) {
-                if (!full.contains(waiter.model())) {
+    void addFirst(Waiter<T> waiter) {
+        queueFor(waiter.account()).waiters.addFirst(waiter);
+        size++;
+    }
+
+    private AccountQueue<T> queueFor(String account) {
+        AccountQueue<T> queue = byAccount.get(account);
+        if (queue == null) {
+            long stride = MAX_STRIDE / Math.max(1, weights.applyAsInt(account));
+            queue = new AccountQueue<>(account, globalPass + stride, arrivals++);
+            byAccount.put(account, queue);
+            byPass.add(queue);
+        }
+        return queue;
+    }
+
+    private void remove(AccountQueue<T> queue) {
+        byAccount.remove(queue.account);
+        byPass.remove(queue);
+    }
+
+    /** True if the queue, or the account's share of it, exceeds its limit. */
+    boolean isOverLimit(String account, int maxSize) {
+        int share = (maxSize + SHARES - 1) / SHARES;
+        AccountQueue<T> own = byAccount.get(account);
+        return size > maxSize || (own != null && own.waiters.size() > share);
+    }
+
+    /**
+     * Returns the next request to admit, without removing it.
+     *
+     * @param fullModels the models to skip because they have no capacity
+     */
+    Optional<Waiter<T>> next(Set<String> fullModels) {
+        for (AccountQueue<T> queue : byPass) {
+            for (Waiter<T> waiter : queue.waiters) {
+                if (!fullModels.contains(waiter.model())) {
                     return Optional.of(waiter);
                 }
             }
@@ -132,17 +137,17 @@ final class AdmissionQueue<T> {
         return Optional.empty();
     }
 
-    /** It was its turn and it got room: its account goes back by its stride. */
-    void served(Waiter<T> waiter, long nowMillis) {
-        @Nullable AccountQueue<T> turn = byAccount.get(waiter.account());
-        if (turn == null || !turn.waiters.remove(waiter)) {
+    /** Removes an admitted request and advances its account's pass. */
+    void markServed(Waiter<T> waiter, long nowMillis) {
+        @Nullable AccountQueue<T> queue = byAccount.get(waiter.account());
+        if (queue == null || !queue.waiters.remove(waiter)) {
             throw new IllegalStateException("somebody was served who does not wait");
         }
         size--;
-        servedPlace = Math.max(servedPlace, turn.place);
-        forget(turn);
-        if (!turn.waiters.isEmpty()) {
-            turn(turn.account).waiters.addAll(turn.waiters);
+        globalPass = Math.max(globalPass, queue.pass);
+        remove(queue);
+        if (!queue.waiters.isEmpty()) {
+            queueFor(queue.account).waiters.addAll(queue.waiters);
         }
         servedMillis.addLast(nowMillis);
         if (servedMillis.size() > RATE_WINDOW) {
@@ -150,26 +155,25 @@ final class AdmissionQueue<T> {
         }
     }
 
-    /** Takes everybody out for whom this holds, longest waiting of each account first. */
-    List<Waiter<T>> removeIf(Predicate<Waiter<T>> leaves) {
-        List<Waiter<T>> left = new ArrayList<>();
-        for (Iterator<AccountQueue<T>> turns = byPlace.iterator(); turns.hasNext(); ) {
-            AccountQueue<T> turn = turns.next();
-            turn.waiters.stream().filter(leaves).forEach(left::add);
-            turn.waiters.removeIf(leaves);
-            if (turn.waiters.isEmpty()) {
-                turns.remove();
-                byAccount.remove(turn.account);
+    /** Removes and returns the matching requests, oldest first within each account. */
+    List<Waiter<T>> removeIf(Predicate<Waiter<T>> filter) {
+        List<Waiter<T>> removed = new ArrayList<>();
+        for (Iterator<AccountQueue<T>> queues = byPass.iterator(); queues.hasNext(); ) {
+            AccountQueue<T> queue = queues.next();
+            queue.waiters.stream().filter(filter).forEach(removed::add);
+            queue.waiters.removeIf(filter);
+            if (queue.waiters.isEmpty()) {
+                queues.remove();
+                byAccount.remove(queue.account);
             }
         }
-        size -= left.size();
-        return left;
+        size -= removed.size();
+        return removed;
     }
 
-    /** Whether anybody waits for this model. */
-    boolean waitsFor(String model) {
-        return byPlace.stream()
-                .flatMap(turn -> turn.waiters.stream())
+    boolean hasWaiters(String model) {
+        return byPass.stream()
+                .flatMap(queue -> queue.waiters.stream())
                 .anyMatch(waiter -> waiter.model().equals(model));
     }
 
@@ -178,15 +182,14 @@ final class AdmissionQueue<T> {
     }
 
     /**
-     * About the how-manieth somebody is if nobody comes meanwhile and all accounts weigh the same;
-     * 0 if he does not wait.
+     * Estimates the 1-based position, assuming equal weights and no new arrivals; 0 if not queued.
      */
-    int place(Predicate<Waiter<T>> wanted) {
-        for (AccountQueue<T> own : byPlace) {
+    int position(Predicate<Waiter<T>> wanted) {
+        for (AccountQueue<T> own : byPass) {
             int rounds = 0;
             for (Waiter<T> waiter : own.waiters) {
                 if (wanted.test(waiter)) {
-                    return ahead(own, rounds) + rounds + 1;
+                    return countAhead(own, rounds) + rounds + 1;
                 }
                 rounds++;
             }
@@ -194,29 +197,29 @@ final class AdmissionQueue<T> {
         return 0;
     }
 
-    /** Requests of others whose turn comes before one that is behind so many of its account. */
-    private int ahead(AccountQueue<T> own, int rounds) {
+    /**
+     * Counts other accounts' requests that precede one with {@code rounds} requests of its own
+     * account before it.
+     */
+    private int countAhead(AccountQueue<T> own, int rounds) {
         int ahead = 0;
         boolean earlier = true;
-        for (AccountQueue<T> turn : byPlace) {
-            if (turn == own) {
+        for (AccountQueue<T> queue : byPass) {
+            if (queue == own) {
                 earlier = false;
             } else {
-                ahead += Math.min(turn.waiters.size(), earlier ? rounds + 1 : rounds);
+                ahead += Math.min(queue.waiters.size(), earlier ? rounds + 1 : rounds);
             }
         }
         return ahead;
     }
 
-    /**
-     * When somebody who was refused should try again: when those who wait will have been served, at
-     * the rate of late.
-     */
+    /** Estimates how long the queue takes to drain at the recent rate, as a retry delay. */
     int retryAfterMillis(long nowMillis) {
         if (servedMillis.isEmpty()) {
-            return (int) LEAST_RETRY_MILLIS;
+            return (int) MIN_RETRY_MILLIS;
         }
-        long each = (nowMillis - servedMillis.getFirst()) / servedMillis.size();
-        return (int) Math.clamp((size + 1) * each, LEAST_RETRY_MILLIS, MOST_RETRY_MILLIS);
+        long millisPerRequest = (nowMillis - servedMillis.getFirst()) / servedMillis.size();
+        return (int) Math.clamp((size + 1) * millisPerRequest, MIN_RETRY_MILLIS, MAX_RETRY_MILLIS);
     }
 }

@@ -9,144 +9,145 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * What an answer of {@code /v1/messages} consists of, as it grows: blocks of text and calls of
- * tools, one after the other. Owned by whoever writes the answer.
+ * Builds the content blocks of a {@code /v1/messages} response (thinking, text and tool use) as the
+ * generation proceeds. Confined to the writer of the response.
  */
 final class AnthropicBlocks {
-    private static final String THOUGHT = "thinking";
+    private static final String THINKING = "thinking";
     private static final String SIGNATURE = "signature";
 
-    private final String name;
-    private final boolean thinking;
+    private final String idSuffix;
+    private final boolean includeThinking;
     private final ArrayNode content = Json.array();
-    private final StringBuilder grown = new StringBuilder();
+    private final StringBuilder blockText = new StringBuilder();
 
-    /** Blanks that may stand before a call: its readers refuse blocks of blanks. */
-    private final StringBuilder blanks = new StringBuilder();
+    /** Whitespace that may precede a tool call; held back because clients reject blank blocks. */
+    private final StringBuilder pendingWhitespace = new StringBuilder();
 
-    private @Nullable ObjectNode open;
-    private boolean called;
+    private @Nullable ObjectNode openBlock;
+    private boolean hasToolCall;
 
     /**
-     * @param name what the ids of calls are made of
-     * @param thinking whether thoughts are told
+     * Creates an empty response.
+     *
+     * @param idSuffix the random part of tool call ids
+     * @param includeThinking whether to include reasoning
      */
-    AnthropicBlocks(String name, boolean thinking) {
-        this.thinking = thinking;
-        this.name = name;
+    AnthropicBlocks(String idSuffix, boolean includeThinking) {
+        this.includeThinking = includeThinking;
+        this.idSuffix = idSuffix;
     }
 
-    /** The answer goes on; gives the events that say so. */
-    List<ObjectNode> take(OutputParser.Chunk more) {
+    /** Appends parsed output and returns its stream events. */
+    List<ObjectNode> append(OutputParser.Chunk chunk) {
         List<ObjectNode> events = new ArrayList<>();
-        if (thinking && !more.thought().isEmpty()) {
-            think(more.thought(), events);
+        if (includeThinking && !chunk.reasoning().isEmpty()) {
+            appendThinking(chunk.reasoning(), events);
         }
-        for (CallReader.Part part : more.parts()) {
+        for (CallReader.Part part : chunk.parts()) {
             switch (part) {
-                case CallReader.Part.Text(String text) -> text(text, events);
-                case CallReader.Part.Begun(_, String function) -> call(function, events);
+                case CallReader.Part.Text(String text) -> appendText(text, events);
+                case CallReader.Part.Begun(_, String toolName) -> startToolUse(toolName, events);
                 case CallReader.Part.Arguments(_, String arguments) -> {
-                    grown.append(arguments);
-                    delta("input_json_delta", "partial_json", arguments, events);
+                    blockText.append(arguments);
+                    addDelta("input_json_delta", "partial_json", arguments, events);
                 }
-                case CallReader.Part.Ended _ -> close(events);
+                case CallReader.Part.Ended _ -> closeBlock(events);
             }
         }
         return events;
     }
 
-    /** The answer is complete; it has at least one block. */
+    /** Ends the response, which always has at least one block, and returns the final events. */
     List<ObjectNode> end() {
         List<ObjectNode> events = new ArrayList<>();
         if (content.isEmpty()) {
-            begin(Json.object().put("type", "text").put("text", ""), events);
+            startBlock(Json.object().put("type", "text").put("text", ""), events);
         }
-        close(events);
+        closeBlock(events);
         return events;
     }
 
-    /** All blocks; the answer must have ended. */
+    /** Returns all blocks. Call {@link #end} first. */
     ArrayNode content() {
         return content;
     }
 
-    /** Whether a tool is called. */
-    boolean called() {
-        return called;
+    boolean hasToolCall() {
+        return hasToolCall;
     }
 
-    private void think(String more, List<ObjectNode> events) {
-        if (open == null) {
-            ObjectNode block = Json.object().put("type", THOUGHT);
-            begin(block.put(THOUGHT, "").put(SIGNATURE, ""), events);
+    private void appendThinking(String fragment, List<ObjectNode> events) {
+        if (openBlock == null) {
+            ObjectNode block = Json.object().put("type", THINKING);
+            startBlock(block.put(THINKING, "").put(SIGNATURE, ""), events);
         }
-        grown.append(more);
-        delta("thinking_delta", THOUGHT, more, events);
+        blockText.append(fragment);
+        addDelta("thinking_delta", THINKING, fragment, events);
     }
 
-    private void text(String more, List<ObjectNode> events) {
-        if (open != null && open.has(THOUGHT)) {
-            close(events);
+    private void appendText(String fragment, List<ObjectNode> events) {
+        if (openBlock != null && openBlock.has(THINKING)) {
+            closeBlock(events);
         }
-        boolean goesOn = open != null;
-        if (!goesOn && more.isBlank()) {
-            blanks.append(more);
+        boolean blockOpen = openBlock != null;
+        if (!blockOpen && fragment.isBlank()) {
+            pendingWhitespace.append(fragment);
             return;
         }
-        if (!goesOn) {
-            begin(Json.object().put("type", "text").put("text", ""), events);
+        if (!blockOpen) {
+            startBlock(Json.object().put("type", "text").put("text", ""), events);
         }
-        String all = blanks + more;
-        blanks.setLength(0);
-        grown.append(all);
-        delta("text_delta", "text", all, events);
+        String all = pendingWhitespace + fragment;
+        pendingWhitespace.setLength(0);
+        blockText.append(all);
+        addDelta("text_delta", "text", all, events);
     }
 
-    private void call(String function, List<ObjectNode> events) {
-        close(events);
-        called = true;
+    private void startToolUse(String toolName, List<ObjectNode> events) {
+        closeBlock(events);
+        hasToolCall = true;
         ObjectNode block = Json.object().put("type", "tool_use");
-        block.put("id", "toolu_" + name + "_" + content.size());
-        block.put("name", function);
+        block.put("id", "toolu_" + idSuffix + "_" + content.size());
+        block.put("name", toolName);
         block.putObject("input");
         block.putObject("caller").put("type", "direct");
-        begin(block, events);
+        startBlock(block, events);
     }
 
-    private void begin(ObjectNode block, List<ObjectNode> events) {
+    private void startBlock(ObjectNode block, List<ObjectNode> events) {
         content.add(block);
-        open = block;
-        grown.setLength(0);
+        openBlock = block;
+        blockText.setLength(0);
         events.add(event("content_block_start").set("content_block", block.deepCopy()));
     }
 
-    private void delta(String type, String field, String more, List<ObjectNode> events) {
+    private void addDelta(String type, String field, String fragment, List<ObjectNode> events) {
         ObjectNode event = event("content_block_delta");
-        event.putObject("delta").put("type", type).put(field, more);
+        event.putObject("delta").put("type", type).put(field, fragment);
         events.add(event);
     }
 
-    private void close(List<ObjectNode> events) {
-        ObjectNode block = open;
-        blanks.setLength(0);
+    private void closeBlock(List<ObjectNode> events) {
+        ObjectNode block = openBlock;
+        pendingWhitespace.setLength(0);
         if (block == null) {
             return;
         }
         if (block.has("input")) {
-            block.set("input", input(grown.toString()));
-        } else if (block.has(THOUGHT)) {
-            block.put(THOUGHT, grown.toString());
-            delta("signature_delta", SIGNATURE, "", events); // its readers wait for one
+            block.set("input", parseInput(blockText.toString()));
+        } else if (block.has(THINKING)) {
+            block.put(THINKING, blockText.toString());
+            addDelta("signature_delta", SIGNATURE, "", events); // clients expect a signature
         } else {
-            block.put("text", grown.toString());
+            block.put("text", blockText.toString());
         }
         events.add(event("content_block_stop"));
-        open = null;
+        openBlock = null;
     }
 
-    /** Arguments as the model wrote them; those that were cut off cannot be told whole. */
-    private static ObjectNode input(String arguments) {
+    /** Parses the model's tool arguments; truncated arguments yield an empty object. */
+    private static ObjectNode parseInput(String arguments) {
         try {
             return Json.object(arguments.getBytes(StandardCharsets.UTF_8));
         } catch (InvalidRequestException malformed) {

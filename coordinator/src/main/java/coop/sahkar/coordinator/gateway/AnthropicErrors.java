@@ -8,21 +8,19 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Problems in Anthropic's shape, {@code {"type":"error","error":{type,message}}}. */
+/** Formats errors as Anthropic does: {@code {"type":"error","error":{type,message}}}. */
 final class AnthropicErrors {
     private static final int OVERLOADED = 529;
 
     /**
-     * Claude Code looks for these words, and then makes its chat shorter, by as much as the numbers
-     * behind them say.
+     * Claude Code matches this prefix and shortens its chat according to the numbers that follow.
      */
     private static final String TOO_LONG = "prompt is too long: ";
 
-    private static final Pattern NUMBERS = Pattern.compile("has (\\d+) tokens.* holds (\\d+)");
+    private static final Pattern TOKEN_COUNTS = Pattern.compile("has (\\d+) tokens.* holds (\\d+)");
 
     private AnthropicErrors() {}
 
-    /** The whole response for a problem. */
     static HttpResponse response(Problem problem) {
         ResponseHeaders headers = OpenAiErrors.headers(problem);
         if (problem.kind() == Problem.Kind.OVERLOADED) {
@@ -31,23 +29,23 @@ final class AnthropicErrors {
         return HttpResponse.of(headers, HttpData.wrap(Json.bytes(json(problem))));
     }
 
-    /** The body for a problem. */
+    /** Returns the error body for a problem. */
     static ObjectNode json(Problem problem) {
         boolean tooLong = problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
         String message = problem.message();
-        return json(type(problem.kind()), tooLong ? TOO_LONG + compared(message) : message);
+        return json(type(problem.kind()), tooLong ? TOO_LONG + overflowMessage(message) : message);
     }
 
-    /** How long a prompt is beside what there is room for, as Anthropic says it. */
-    private static String compared(String message) {
-        Matcher numbers = NUMBERS.matcher(message);
-        return numbers.find()
-                ? "%s tokens > %s maximum".formatted(numbers.group(1), numbers.group(2))
+    /** Restates the prompt length and the context length in Anthropic's wording. */
+    private static String overflowMessage(String message) {
+        Matcher counts = TOKEN_COUNTS.matcher(message);
+        return counts.find()
+                ? "%s tokens > %s maximum".formatted(counts.group(1), counts.group(2))
                 : message;
     }
 
-    /** A refusal for reasons of HTTP alone. */
-    static HttpResponse plain(int status, String message) {
+    /** Returns an HTTP-level error, such as a wrong method. */
+    static HttpResponse httpError(int status, String message) {
         return Json.response(status, json(type(status), message));
     }
 

@@ -14,56 +14,63 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Answers as Anthropic's Messages API writes them; streams are events with names. One choice. */
+/**
+ * Writes a completion in the format of Anthropic's Messages API: one choice, streamed as named
+ * server-sent events.
+ */
 final class AnthropicFormat implements ApiFormat {
-    private final String name;
+    private final String idSuffix;
     private final AnthropicBlocks blocks;
     private final @Nullable CallRules rules;
-    private @Nullable OutputParser reader;
+    private @Nullable OutputParser parser;
     private @Nullable Started started;
     private String model;
-    private boolean told;
+    private boolean startSent;
 
     /**
-     * @param name what ids are made of
-     * @param model id of the model that is asked
-     * @param rules what is taken for a call of a tool; null if nothing is
-     * @param thinking whether thoughts are told; who does not ask for them expects none
+     * Creates the format of one response.
+     *
+     * @param idSuffix the random part of ids
+     * @param model the id of the requested model
+     * @param rules how to recognize tool calls; null if there are no tools
+     * @param includeThinking whether to include reasoning; clients expect none unless they ask for
+     *     it
      */
-    AnthropicFormat(String name, String model, @Nullable CallRules rules, boolean thinking) {
-        this.name = name;
+    AnthropicFormat(
+            String idSuffix, String model, @Nullable CallRules rules, boolean includeThinking) {
+        this.idSuffix = idSuffix;
         this.model = model;
         this.rules = rules;
-        this.blocks = new AnthropicBlocks(name, thinking);
+        this.blocks = new AnthropicBlocks(idSuffix, includeThinking);
     }
 
     @Override
-    public void started(Started start) {
+    public void onStarted(Started start) {
         started = start;
         model = start.getModelId();
-        reader = reader == null ? OutputParser.of(start, rules) : reader;
+        parser = parser == null ? OutputParser.of(start, rules) : parser;
     }
 
     @Override
-    public MediaType streamType() {
+    public MediaType streamContentType() {
         return MediaType.EVENT_STREAM;
     }
 
-    /** Its clients know this event, and skip comments too. */
+    /** Anthropic clients know the ping event and skip comments. */
     @Override
-    public HttpData ping(String why) {
-        String comment = why.isEmpty() ? "" : ": " + why.replaceAll("\\s+", " ") + "\n";
+    public HttpData ping(String reason) {
+        String comment = reason.isEmpty() ? "" : ": " + reason.replaceAll("\\s+", " ") + "\n";
         return HttpData.ofUtf8(comment + "event: ping\ndata: {\"type\": \"ping\"}\n\n");
     }
 
-    /** The message begins when it is known how long the prompt is. */
+    /** Sends {@code message_start} once the prompt length is known. */
     @Override
-    public List<HttpData> opening(int choice) {
+    public List<HttpData> startEvents(int choice) {
         Started start = started;
-        if (told || start == null) {
+        if (startSent || start == null) {
             return List.of();
         }
-        told = true;
+        startSent = true;
         ObjectNode message = message();
         message.set("usage", usage(Finished.getDefaultInstance(), start.getPromptTokens()));
         ObjectNode event = Json.object().put("type", "message_start");
@@ -71,16 +78,16 @@ final class AnthropicFormat implements ApiFormat {
     }
 
     @Override
-    public List<HttpData> piece(int choice, Delta delta) {
-        List<HttpData> events = new ArrayList<>(opening(choice));
-        blocks.take(OutputParser.more(reader, delta.getText()))
+    public List<HttpData> deltaEvents(int choice, Delta delta) {
+        List<HttpData> events = new ArrayList<>(startEvents(choice));
+        blocks.append(OutputParser.parseOrText(parser, delta.getText()))
                 .forEach(event -> events.add(event(event)));
         return events;
     }
 
     @Override
-    public List<HttpData> ended(int choice, Finished finished) {
-        List<HttpData> events = new ArrayList<>(opening(choice));
+    public List<HttpData> finishEvents(int choice, Finished finished) {
+        List<HttpData> events = new ArrayList<>(startEvents(choice));
         end().forEach(event -> events.add(event(event)));
         ObjectNode last = Json.object().put("type", "message_delta");
         last.set("delta", end(Json.object(), finished));
@@ -92,26 +99,26 @@ final class AnthropicFormat implements ApiFormat {
 
     private List<ObjectNode> end() {
         List<ObjectNode> events = new ArrayList<>();
-        if (reader != null) {
-            events.addAll(blocks.take(reader.end()));
+        if (parser != null) {
+            events.addAll(blocks.append(parser.end()));
         }
         events.addAll(blocks.end());
         return events;
     }
 
     @Override
-    public List<HttpData> closing(Finished total) {
+    public List<HttpData> endEvents(Finished total) {
         return List.of();
     }
 
     @Override
-    public HttpData broken(Problem problem) {
+    public HttpData errorEvent(Problem problem) {
         return event(AnthropicErrors.json(problem));
     }
 
     @Override
-    public HttpData whole(List<Choice> choices, Finished total) {
-        blocks.take(OutputParser.more(reader, choices.getFirst().text()));
+    public HttpData responseBody(List<Choice> choices, Finished total) {
+        blocks.append(OutputParser.parseOrText(parser, choices.getFirst().text()));
         end();
         ObjectNode message = end(message(), total);
         message.set("content", blocks.content());
@@ -120,13 +127,13 @@ final class AnthropicFormat implements ApiFormat {
     }
 
     @Override
-    public HttpResponse refused(Problem problem) {
+    public HttpResponse errorResponse(Problem problem) {
         return AnthropicErrors.response(problem);
     }
 
     private ObjectNode message() {
         ObjectNode message = Json.object();
-        message.put("id", "msg_" + name);
+        message.put("id", "msg_" + idSuffix);
         message.put("type", "message");
         message.put("role", "assistant");
         message.put("model", model);
@@ -139,7 +146,7 @@ final class AnthropicFormat implements ApiFormat {
     private ObjectNode end(ObjectNode message, Finished finished) {
         String stop = finished.getStop();
         String reason = stop.isEmpty() ? "end_turn" : "stop_sequence";
-        if (blocks.called()) {
+        if (blocks.hasToolCall()) {
             reason = "tool_use";
         }
         if (finished.getReason() == FinishReason.FINISH_REASON_LENGTH) {
@@ -150,7 +157,7 @@ final class AnthropicFormat implements ApiFormat {
         return message;
     }
 
-    /** What was not computed anew counts apart, as read from a cache. */
+    /** Reports cached prompt tokens separately, as cache reads. */
     private static ObjectNode usage(Finished finished, int promptTokens) {
         return Json.object()
                 .put("input_tokens", promptTokens - finished.getReusedTokens())
@@ -161,6 +168,6 @@ final class AnthropicFormat implements ApiFormat {
 
     private static HttpData event(ObjectNode event) {
         String type = event.get("type").stringValue();
-        return HttpData.ofUtf8("event: " + type + "\ndata: " + Json.written(event) + "\n\n");
+        return HttpData.ofUtf8("event: " + type + "\ndata: " + Json.write(event) + "\n\n");
     }
 }

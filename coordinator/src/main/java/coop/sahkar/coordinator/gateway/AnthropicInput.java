@@ -12,8 +12,11 @@ import tools.jackson.databind.node.ObjectNode;
  * results and {@code mid_conv_system} blocks become messages of their own.
  */
 final class AnthropicInput {
-    /** Claude Code names its version so, each time otherwise; the model has nothing of it. */
-    private static final String BILLING = "x-anthropic-billing-header:";
+    /**
+     * Claude Code sends its version in a text with this prefix. It varies and is useless to the
+     * model.
+     */
+    private static final String BILLING_PREFIX = "x-anthropic-billing-header:";
 
     private static final String NOT_TEXT =
             "must be text, tool_use or tool_result; the models here read nothing else.";
@@ -23,7 +26,9 @@ final class AnthropicInput {
     private final ChatReader reader;
 
     /**
-     * @param chat messages; what is read is added
+     * Creates a translator.
+     *
+     * @param chat the message array to append to
      */
     AnthropicInput(ArrayNode chat, HistoryRepairs repairs) {
         this.chat = chat;
@@ -31,60 +36,60 @@ final class AnthropicInput {
         this.reader = new ChatReader(repairs);
     }
 
-    /** Reads the field {@code system}, before the messages. */
-    void system(@Nullable JsonNode system) {
+    /** Reads the {@code system} field. Call before {@link #readMessages}. */
+    void readSystem(@Nullable JsonNode system) {
         if (system == null) {
             return;
         }
         List<String> texts = new ArrayList<>();
         if (system.isArray()) {
             for (int i = 0; i < system.size(); i++) {
-                add(text(system.get(i), "system[" + i + "]", true), texts);
+                addText(blockText(system.get(i), "system[" + i + "]", true), texts);
             }
         } else {
-            add(JsonFields.text(system, "system"), texts);
+            addText(JsonFields.text(system, "system"), texts);
         }
         flush("system", texts);
     }
 
-    /** Reads the field {@code messages}. */
-    void messages(@Nullable JsonNode messages) {
-        repairs.forEach(ChatReader.required(messages), "messages", this::message);
+    void readMessages(@Nullable JsonNode messages) {
+        repairs.forEach(ChatReader.requireMessages(messages), "messages", this::readMessage);
     }
 
-    private void message(JsonNode message, String at) {
+    private void readMessage(JsonNode message, String path) {
         if (!message.isObject()) {
-            repairs.refuseIfLatest(at, "must be an object with role and content.");
+            repairs.refuseIfLatest(path, "must be an object with role and content.");
             return;
         }
-        String role = reader.role(message, at);
+        String role = reader.role(message, path);
         JsonNode content = message.get("content");
         if (content == null || !content.isArray() || content.isEmpty()) {
             chat.addObject()
                     .put("role", role)
-                    .put("content", reader.content(content, at + ".content", role));
+                    .put("content", reader.content(content, path + ".content", role));
         } else if (role.equals("assistant")) {
-            assistant(content, at);
+            readAssistantBlocks(content, path);
         } else {
-            blocks(role, content, at);
+            readBlocks(role, content, path);
         }
     }
 
-    private void assistant(JsonNode content, String at) {
+    private void readAssistantBlocks(JsonNode content, String path) {
         List<String> texts = new ArrayList<>();
         ArrayNode calls = Json.array();
         StringBuilder reasoning = new StringBuilder();
         for (int i = 0; i < content.size(); i++) {
             JsonNode block = content.get(i);
-            String place = at + ".content[" + i + "]";
+            String blockPath = path + ".content[" + i + "]";
             switch (type(block)) {
-                case "tool_use" -> calls.add(call(block));
+                case "tool_use" -> calls.add(toToolCall(block));
                 case "thinking" -> reasoning.append(block.path("thinking").asString(""));
                 case "redacted_thinking" -> {}
-                case "mid_conv_system" -> midConversationSystem(block, place);
+                case "mid_conv_system" -> readSystemBlock(block, blockPath);
                 case "text", "document", "search_result", "compaction", "" ->
-                        add(text(block, place, false), texts);
-                default -> repairs.repaired(); // such as what Anthropic's server tools did
+                        addText(blockText(block, blockPath, false), texts);
+                default ->
+                        repairs.markRepaired(); // for example, results of Anthropic's server tools
             }
         }
         chat.addObject()
@@ -95,40 +100,42 @@ final class AnthropicInput {
     }
 
     /** Agents put a tool's images and documents beside its result, so those are not refused. */
-    private void blocks(String role, JsonNode content, String at) {
+    private void readBlocks(String role, JsonNode content, String path) {
         boolean fromUser =
                 role.equals("user")
                         && content.valueStream().noneMatch(b -> type(b).equals("tool_result"));
-        int before = chat.size();
+        int sizeBefore = chat.size();
         List<String> texts = new ArrayList<>();
         for (int i = 0; i < content.size(); i++) {
             JsonNode block = content.get(i);
-            String place = at + ".content[" + i + "]";
+            String blockPath = path + ".content[" + i + "]";
             switch (type(block)) {
                 case "tool_result" -> {
                     flush(role, texts);
                     chat.addObject()
                             .put("role", "tool")
                             .put("tool_call_id", block.path("tool_use_id").asString(""))
-                            .put("content", texts(block.path("content"), place, false));
+                            .put("content", contentText(block.path("content"), blockPath, false));
                 }
-                case "mid_conv_system" -> midConversationSystem(block, place);
-                default -> add(text(block, place, fromUser), texts);
+                case "mid_conv_system" -> readSystemBlock(block, blockPath);
+                default -> addText(blockText(block, blockPath, fromUser), texts);
             }
         }
-        if (texts.isEmpty() && chat.size() == before) {
+        if (texts.isEmpty() && chat.size() == sizeBefore) {
             texts.add("");
         }
         flush(role, texts);
     }
 
-    private void midConversationSystem(JsonNode block, String at) {
+    private void readSystemBlock(JsonNode block, String path) {
         List<String> texts = new ArrayList<>();
-        add(texts(block.path(block.has("content") ? "content" : "text"), at, false), texts);
+        addText(
+                contentText(block.path(block.has("content") ? "content" : "text"), path, false),
+                texts);
         flush("system", texts);
     }
 
-    private static ObjectNode call(JsonNode block) {
+    private static ObjectNode toToolCall(JsonNode block) {
         ObjectNode call = Json.object().set("id", block.get("id"));
         call.putObject("function")
                 .set("name", block.get("name"))
@@ -137,37 +144,37 @@ final class AnthropicInput {
     }
 
     /** The text of the string or the blocks in a block's {@code content}. */
-    private String texts(JsonNode content, String at, boolean strict) {
+    private String contentText(JsonNode content, String path, boolean strict) {
         if (!content.isArray()) {
-            return content.isObject() ? Json.written(content) : content.asString("");
+            return content.isObject() ? Json.write(content) : content.asString("");
         }
         List<String> texts = new ArrayList<>();
         for (int i = 0; i < content.size(); i++) {
-            add(text(content.get(i), at + ".content[" + i + "]", strict), texts);
+            addText(blockText(content.get(i), path + ".content[" + i + "]", strict), texts);
         }
         return String.join("\n", texts);
     }
 
     /**
-     * The text of a block, or a placeholder.
+     * Returns the text of a block, or a placeholder.
      *
-     * @param strict whether the latest turn is refused for a block that is not text
+     * @param strict whether a non-text block in the latest turn is an error
      */
-    private String text(JsonNode block, String at, boolean strict) {
+    private String blockText(JsonNode block, String path, boolean strict) {
         JsonNode source = block.path("source");
         String kind = type(block).equals("document") ? "document:" + type(source) : type(block);
         return switch (kind) {
-            case "text" -> texts(block.path("text"), at, strict);
-            case "search_result", "compaction" -> texts(block.path("content"), at, strict);
+            case "text" -> contentText(block.path("text"), path, strict);
+            case "search_result", "compaction" -> contentText(block.path("content"), path, strict);
             case "document:text" -> source.path("data").asString("");
-            case "document:content" -> texts(source.path("content"), at, strict);
+            case "document:content" -> contentText(source.path("content"), path, strict);
             case "tool_reference" -> block.path("tool_name").asString("");
             default -> {
                 if (strict) {
-                    repairs.refuseIfLatest(at + ".type", NOT_TEXT);
+                    repairs.refuseIfLatest(path + ".type", NOT_TEXT);
                 }
-                repairs.repaired();
-                yield block.isString() ? block.stringValue() : ChatReader.NO_TEXT;
+                repairs.markRepaired();
+                yield block.isString() ? block.stringValue() : ChatReader.NON_TEXT_PLACEHOLDER;
             }
         };
     }
@@ -176,8 +183,8 @@ final class AnthropicInput {
         return block.path("type").asString("");
     }
 
-    private static void add(String text, List<String> texts) {
-        if (!text.isEmpty() && !text.startsWith(BILLING)) {
+    private static void addText(String text, List<String> texts) {
+        if (!text.isEmpty() && !text.startsWith(BILLING_PREFIX)) {
             texts.add(text);
         }
     }

@@ -10,80 +10,80 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Reads requests to {@code /v1/messages} by writing them anew as chats. Tools that only Anthropic
- * has are left out; what clients send unasked and changes nothing here is taken.
+ * Parses {@code /v1/messages} requests by translating them into OpenAI chat requests. Anthropic's
+ * server tools are dropped, and fields that have no effect here are accepted.
  */
 final class AnthropicRequests {
-    private static final List<String> SAME = List.of("model", "stream", "metadata");
+    private static final List<String> COPIED_FIELDS = List.of("model", "stream", "metadata");
 
-    /** What is taken and has no effect. */
-    private static final List<String> HINTS =
+    /** Fields that are accepted but have no effect. */
+    private static final List<String> IGNORED_FIELDS =
             List.of("context_management", "service_tier", "speed", "inference_geo");
 
     private AnthropicRequests() {}
 
     /**
-     * Reads a request.
+     * Parses a request.
      *
-     * @throws InvalidRequestException for the first fault found
+     * @throws InvalidRequestException for the first error found
      */
-    static OpenAiRequest read(JsonFields asked, String requestId, long drawnSeed) {
+    static OpenAiRequest read(JsonFields fields, String requestId, long randomSeed) {
         for (String name : List.of("mcp_servers", "container")) {
-            JsonNode value = asked.get(name);
+            JsonNode value = fields.get(name);
             if (value != null && !(value.isArray() && value.isEmpty())) {
                 throw new InvalidRequestException(name, name + " is not supported; leave it out.");
             }
         }
-        List<String> hints = new ArrayList<>(HINTS.stream().filter(asked::has).toList());
+        List<String> adjusted =
+                new ArrayList<>(IGNORED_FIELDS.stream().filter(fields::has).toList());
         ObjectNode chat = Json.object();
-        asked.copy(SAME, chat);
-        asked.copy(SamplingReader.NAMES, chat);
-        asked.whole("max_tokens", 1, Integer.MAX_VALUE)
-                .ifPresent(most -> chat.put("max_tokens", most));
-        writeStops(asked.get("stop_sequences"), chat);
-        hints.addAll(asked.repaired());
+        fields.copy(COPIED_FIELDS, chat);
+        fields.copy(SamplingReader.NAMES, chat);
+        fields.integer("max_tokens", 1, Integer.MAX_VALUE)
+                .ifPresent(maxTokens -> chat.put("max_tokens", maxTokens));
+        writeStops(fields.get("stop_sequences"), chat);
+        adjusted.addAll(fields.repaired());
         HistoryRepairs repairs = new HistoryRepairs();
         AnthropicInput input = new AnthropicInput(chat.putArray("messages"), repairs);
-        input.system(asked.get("system"));
-        input.messages(asked.get("messages"));
-        if (repairs.any()) {
-            hints.add("messages");
+        input.readSystem(fields.get("system"));
+        input.readMessages(fields.get("messages"));
+        if (repairs.anyRepaired()) {
+            adjusted.add("messages");
         }
-        if (writeTools(asked.get("tools"), chat)) {
-            hints.add("tools");
+        if (writeTools(fields.get("tools"), chat)) {
+            adjusted.add("tools");
         }
-        writeChoice(asked.inner("tool_choice"), chat);
-        writeForm(asked, chat);
-        AssistantPrefill.expect(chat);
-        if (thinks(asked)) {
-            hints.add("thinking");
+        writeToolChoice(fields.nested("tool_choice"), chat);
+        writeResponseFormat(fields, chat);
+        AssistantPrefill.enableIfPresent(chat);
+        if (wantsThinking(fields)) {
+            adjusted.add("thinking");
         }
-        chat.put("enable_thinking", thinks(asked));
-        JsonFields config = asked.inner("output_config");
+        chat.put("enable_thinking", wantsThinking(fields));
+        JsonFields config = fields.nested("output_config");
         if (config != null && config.has("effort")) {
             chat.set("reasoning_effort", config.get("effort"));
-            hints.add("output_config");
+            adjusted.add("output_config");
         }
         try {
             OpenAiRequest request =
-                    OpenAiRequest.checked(new JsonFields(chat), true, requestId, drawnSeed);
+                    OpenAiRequest.validated(new JsonFields(chat), true, requestId, randomSeed);
             if (request.adjusted().contains(ResponseFormat.FIELD)) {
-                hints.addAll(List.of("output_config", "output_format"));
+                adjusted.addAll(List.of("output_config", "output_format"));
             }
-            return request.adjusting(hints).tellingOf(asked::has);
-        } catch (InvalidRequestException refused) {
-            throw renamed(refused.problem());
+            return request.withAdjusted(adjusted).filterAdjusted(fields::has);
+        } catch (InvalidRequestException invalid) {
+            throw withAnthropicFieldNames(invalid.problem());
         }
     }
 
-    /** Whether thoughts are asked for. */
-    static boolean thinks(JsonFields asked) {
-        JsonFields thinking = asked.inner("thinking");
+    static boolean wantsThinking(JsonFields fields) {
+        JsonFields thinking = fields.nested("thinking");
         return thinking != null && !"disabled".equals(thinking.text("type"));
     }
 
-    /** Faults are named as the caller's fields are. */
-    private static InvalidRequestException renamed(Problem problem) {
+    /** Rewrites an error to use the field names of Anthropic's API. */
+    private static InvalidRequestException withAnthropicFieldNames(Problem problem) {
         String field = problem.field();
         String name =
                 field.replaceFirst("^response_format\\.json_schema", "output_config.format")
@@ -108,7 +108,7 @@ final class AnthropicRequests {
         chat.set("stop", stops);
     }
 
-    /** Whether some were left out. */
+    /** Translates the tools; returns true if any were dropped. */
     private static boolean writeTools(@Nullable JsonNode tools, ObjectNode chat) {
         if (tools == null) {
             return false;
@@ -116,29 +116,29 @@ final class AnthropicRequests {
         if (!tools.isArray()) {
             throw new InvalidRequestException("tools", "tools must be an array.");
         }
-        Predicate<JsonNode> ours =
+        Predicate<JsonNode> isCustomTool =
                 tool -> tool.isObject() && tool.path("type").asString("custom").equals("custom");
-        ArrayNode written = chat.putArray("tools");
-        int left = 0;
+        ArrayNode translated = chat.putArray("tools");
+        int dropped = 0;
         for (JsonNode tool : tools) {
             if (!tool.isObject()) {
                 throw new InvalidRequestException("tools", "tools must hold objects with a name.");
             }
-            if (ours.test(tool)) {
+            if (isCustomTool.test(tool)) {
                 ObjectNode function =
-                        written.addObject().put("type", "function").putObject("function");
+                        translated.addObject().put("type", "function").putObject("function");
                 function.set("name", tool.get("name"));
                 function.set("description", tool.get("description"));
                 function.set("parameters", tool.get("input_schema"));
                 function.set("strict", tool.get("strict"));
             } else {
-                left++;
+                dropped++;
             }
         }
-        return left > 0;
+        return dropped > 0;
     }
 
-    private static void writeChoice(@Nullable JsonFields choice, ObjectNode chat) {
+    private static void writeToolChoice(@Nullable JsonFields choice, ObjectNode chat) {
         if (choice == null) {
             return;
         }
@@ -161,17 +161,17 @@ final class AnthropicRequests {
         }
     }
 
-    /** The form of the answer, where it was at first and where it is now. */
-    private static void writeForm(JsonFields asked, ObjectNode chat) {
-        JsonFields config = asked.inner("output_config");
-        JsonFields format = config == null ? null : config.inner("format");
+    /** Translates {@code output_config.format}, or the older {@code output_format}. */
+    private static void writeResponseFormat(JsonFields fields, ObjectNode chat) {
+        JsonFields config = fields.nested("output_config");
+        JsonFields format = config == null ? null : config.nested("format");
         if (format == null) {
-            format = asked.inner("output_format");
+            format = fields.nested("output_format");
         }
         if (format != null) {
-            ObjectNode written = chat.putObject("response_format");
-            written.set("type", format.get("type"));
-            written.set("json_schema", format.object());
+            ObjectNode translated = chat.putObject("response_format");
+            translated.set("type", format.get("type"));
+            translated.set("json_schema", format.object());
         }
     }
 }

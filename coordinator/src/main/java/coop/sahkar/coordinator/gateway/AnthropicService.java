@@ -9,18 +9,25 @@ import java.util.HexFormat;
 
 /** {@code POST /v1/messages}, Anthropic's Messages API. */
 final class AnthropicService extends JsonService {
-    private static final int NAME_BYTES = 12;
+    private static final int ID_BYTES = 12;
 
     private final SecureRandom random = new SecureRandom();
-    private final CompletionDispatcher answering;
+    private final CompletionDispatcher dispatcher;
 
-    AnthropicService(CompletionDispatcher answering) {
-        this.answering = answering;
+    AnthropicService(CompletionDispatcher dispatcher) {
+        this.dispatcher = dispatcher;
     }
 
-    /** What a request would have generated, to have its tokens counted. */
-    GenerateRequest counted(ServiceRequestContext context, AggregatedHttpRequest whole) {
-        return read(answering.runner().models().asked(whole.content().array()), context).generate();
+    /** Returns the generation request whose prompt tokens are to be counted. */
+    GenerateRequest requestToCount(
+            ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+        return read(
+                        dispatcher
+                                .runner()
+                                .models()
+                                .parseWithDefaultModel(httpRequest.content().array()),
+                        context)
+                .generate();
     }
 
     private OpenAiRequest read(JsonFields fields, ServiceRequestContext context) {
@@ -29,22 +36,26 @@ final class AnthropicService extends JsonService {
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
-            JsonFields fields = answering.runner().models().asked(whole.content().array());
+            JsonFields fields =
+                    dispatcher
+                            .runner()
+                            .models()
+                            .parseWithDefaultModel(httpRequest.content().array());
             OpenAiRequest request = read(fields, context);
-            byte[] name = new byte[NAME_BYTES];
-            random.nextBytes(name);
-            return answering.start(
+            byte[] id = new byte[ID_BYTES];
+            random.nextBytes(id);
+            return dispatcher.start(
                     request,
                     new AnthropicFormat(
-                            HexFormat.of().formatHex(name),
+                            HexFormat.of().formatHex(id),
                             request.generate().getModel(),
-                            request.calls(),
-                            AnthropicRequests.thinks(fields)),
+                            request.callRules(),
+                            AnthropicRequests.wantsThinking(fields)),
                     Callers.of(context));
-        } catch (InvalidRequestException refused) {
-            return AnthropicErrors.response(refused.problem());
+        } catch (InvalidRequestException invalid) {
+            return AnthropicErrors.response(invalid.problem());
         }
     }
 }

@@ -4,59 +4,61 @@ import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.proto.Problem;
 import org.jspecify.annotations.Nullable;
 
-/** Whose API a path belongs to: its clients read errors in that shape only. */
+/**
+ * The API that a path belongs to. It determines the error format, since clients parse only their
+ * own.
+ */
 enum ApiDialect {
-    /** OpenAI's, and every path that is nobody's. */
+    /** OpenAI's API, and the default for all other paths. */
     OPENAI {
         @Override
-        HttpResponse refused(Problem problem) {
+        HttpResponse errorResponse(Problem problem) {
             return OpenAiErrors.response(problem);
         }
 
         @Override
-        HttpResponse plain(int status, String message, @Nullable String code) {
-            return OpenAiErrors.plain(status, message, code);
+        HttpResponse httpError(int status, String message, @Nullable String code) {
+            return OpenAiErrors.httpError(status, message, code);
         }
     },
     /** Anthropic's Messages API. */
     ANTHROPIC {
         @Override
-        HttpResponse refused(Problem problem) {
+        HttpResponse errorResponse(Problem problem) {
             return AnthropicErrors.response(problem);
         }
 
         @Override
-        HttpResponse plain(int status, String message, @Nullable String code) {
-            return AnthropicErrors.plain(status, message);
+        HttpResponse httpError(int status, String message, @Nullable String code) {
+            return AnthropicErrors.httpError(status, message);
         }
     },
-    /** Ollama's. */
+    /** Ollama's API. */
     OLLAMA {
         @Override
-        HttpResponse refused(Problem problem) {
-            return OllamaFormat.error(problem);
+        HttpResponse errorResponse(Problem problem) {
+            return OllamaFormat.toErrorResponse(problem);
         }
 
         @Override
-        HttpResponse plain(int status, String message, @Nullable String code) {
+        HttpResponse httpError(int status, String message, @Nullable String code) {
             return Json.response(status, Json.object().put("error", message));
         }
     };
 
     private static final String MESSAGES = "/v1/messages";
 
-    /** The one of a path. */
-    static ApiDialect of(String asked) {
-        String path = ApiPaths.plain(asked);
+    static ApiDialect of(String requestPath) {
+        String path = ApiPaths.canonical(requestPath);
         if (path.equals(MESSAGES) || path.startsWith(MESSAGES + "/")) {
             return ANTHROPIC;
         }
         return path.startsWith("/api/") ? OLLAMA : OPENAI;
     }
 
-    /** The response to a request that is not served. */
-    abstract HttpResponse refused(Problem problem);
+    /** Returns the error response for a problem. */
+    abstract HttpResponse errorResponse(Problem problem);
 
-    /** The same for reasons of HTTP alone, such as a wrong method. */
-    abstract HttpResponse plain(int status, String message, @Nullable String code);
+    /** Returns an HTTP-level error, such as a wrong method. */
+    abstract HttpResponse httpError(int status, String message, @Nullable String code);
 }

@@ -12,12 +12,15 @@ import coop.sahkar.proto.v1.Started;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** How one answer is written, whole or as a stream; owned by whoever writes it. */
+/**
+ * Serializes one completion in the format of an API, streamed or not. Confined to the writer of the
+ * response.
+ */
 interface ApiFormat {
     /**
-     * One of a request's answers, complete.
+     * One finished choice of a request.
      *
-     * @param deltas what it is made of, in order
+     * @param deltas its deltas, in order
      */
     record Choice(List<Delta> deltas, Finished finished) {
         String text() {
@@ -27,94 +30,94 @@ interface ApiFormat {
         }
     }
 
-    /** It is known which model answers. */
-    void started(Started started);
+    /** Called once the model that serves the request is known. */
+    void onStarted(Started started);
 
     /** The request field that holds the conversation or prompt. */
     default String historyField() {
         return "messages";
     }
 
-    /** One of its runs begins. */
-    default void begun(AdmissionController.Applicant run) {}
+    /** Called when one of the request's generation runs begins. */
+    default void onRunBegin(AdmissionController.Applicant run) {}
 
-    /** How long its reader waits for signs of life. */
-    default GatewayTimeouts patience(GatewayTimeouts usual) {
-        return usual;
+    /** Returns the timeouts for this response; a format may ping its client more often. */
+    default GatewayTimeouts timeouts(GatewayTimeouts defaults) {
+        return defaults;
     }
 
-    /** What a stream says of an event that brings no text. */
-    default List<HttpData> news(GenerationEvent event) {
+    /** Returns the stream events for a generation event that carries no text. */
+    default List<HttpData> progressEvents(GenerationEvent event) {
         return List.of();
     }
 
-    /** The answer's session stands here now, for whoever goes on with it elsewhere. */
-    default void goesOnFrom(ResumePoint point) {}
+    /** Records the point from which another coordinator can resume the session. */
+    default void onResumePoint(ResumePoint point) {}
 
-    /** Why the answer cannot be written on; null if it can. */
-    default @Nullable Problem fault() {
+    /** Returns the error that prevents further output, or null. */
+    default @Nullable Problem error() {
         return null;
     }
 
     /** Content type of a stream. */
-    MediaType streamType();
+    MediaType streamContentType();
 
     /**
-     * What keeps a waiting reader company; null for silence.
+     * Returns a keep-alive for a waiting client, or null to send none.
      *
-     * @param why what it waits for, in a sentence; empty when that is not known
+     * @param reason what the request is waiting for; empty if unknown
      */
-    @Nullable HttpData ping(String why);
+    @Nullable HttpData ping(String reason);
 
-    /** The same among server-sent events: clients skip it, people who watch the bytes do not. */
-    static HttpData comment(String why) {
-        String sentence = why.isEmpty() ? "" : ": " + why.replaceAll("\\s+", " ") + "\n";
-        return HttpData.ofUtf8(": ping\n" + sentence + "\n");
+    /** Returns a keep-alive as an SSE comment, which clients skip but the raw stream shows. */
+    static HttpData pingComment(String reason) {
+        String reasonLine = reason.isEmpty() ? "" : ": " + reason.replaceAll("\\s+", " ") + "\n";
+        return HttpData.ofUtf8(": ping\n" + reasonLine + "\n");
     }
 
-    /** What a stream begins with. */
-    List<HttpData> opening(int choice);
+    /** Returns the events that start a choice. */
+    List<HttpData> startEvents(int choice);
 
-    /** What a stream says of more tokens; may be nothing. */
-    List<HttpData> piece(int choice, Delta delta);
+    /** Returns the events for new tokens; may be empty. */
+    List<HttpData> deltaEvents(int choice, Delta delta);
 
-    /** What a stream says of a choice that is complete. */
-    List<HttpData> ended(int choice, Finished finished);
-
-    /**
-     * How a stream ends.
-     *
-     * @param total the counts of all choices together
-     */
-    List<HttpData> closing(Finished total);
-
-    /** What a stream says that cannot go on. */
-    HttpData broken(Problem problem);
+    /** Returns the events that finish a choice. */
+    List<HttpData> finishEvents(int choice, Finished finished);
 
     /**
-     * A whole answer.
+     * Returns the events that end the stream.
      *
-     * @param total the counts of all choices together
+     * @param total the token counts summed over all choices
      */
-    HttpData whole(List<Choice> choices, Finished total);
+    List<HttpData> endEvents(Finished total);
 
-    /** The response when nothing has been answered yet. */
-    HttpResponse refused(Problem problem);
+    /** Returns the event that ends a stream with an error. */
+    HttpData errorEvent(Problem problem);
 
-    /** Whether each choice has a prompt of its own. */
-    default boolean severalPrompts() {
+    /**
+     * Returns the body of a non-streaming response.
+     *
+     * @param total the token counts summed over all choices
+     */
+    HttpData responseBody(List<Choice> choices, Finished total);
+
+    /** Returns the error response for a request that has sent no output yet. */
+    HttpResponse errorResponse(Problem problem);
+
+    /** True if each choice has its own prompt. */
+    default boolean hasMultiplePrompts() {
         return false;
     }
 
-    /** The counts of two choices together. */
-    default Finished together(@Nullable Finished one, Finished other) {
-        int more = severalPrompts() ? other.getPromptTokens() : 0;
-        return one == null
-                ? other
-                : one.toBuilder()
-                        .setPromptTokens(one.getPromptTokens() + more)
+    /** Adds a choice's token counts to the total; a shared prompt counts once. */
+    default Finished sumUsage(@Nullable Finished total, Finished next) {
+        int extraPromptTokens = hasMultiplePrompts() ? next.getPromptTokens() : 0;
+        return total == null
+                ? next
+                : total.toBuilder()
+                        .setPromptTokens(total.getPromptTokens() + extraPromptTokens)
                         .setCompletionTokens(
-                                one.getCompletionTokens() + other.getCompletionTokens())
+                                total.getCompletionTokens() + next.getCompletionTokens())
                         .build();
     }
 }

@@ -5,14 +5,14 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Paths of the API as tools ask for them: some put {@code /v1} behind a base URL that ends with it,
- * others leave it out, or put a slash at the end. Each is served at all of these.
+ * Aliases of the API's paths. Some clients append {@code /v1} to a base URL that already ends with
+ * it, others omit it or add a trailing slash. Each endpoint is served at all these variants.
  */
 final class ApiPaths {
     private static final String VERSION = "/v1";
     private static final String OLLAMA = "/api/";
 
-    /** What is asked for without the version. */
+    /** Paths that are also served without {@code /v1}. */
     private static final List<String> UNVERSIONED =
             List.of(
                     "/chat/completions",
@@ -22,8 +22,8 @@ final class ApiPaths {
                     "/models",
                     "/responses");
 
-    /** What llama-server and vLLM serve without one. */
-    private static final Set<String> LLAMA =
+    /** Paths that llama-server and vLLM serve without a version. */
+    private static final Set<String> LLAMA_SERVER =
             Set.of(
                     "/tokenize",
                     "/detokenize",
@@ -35,24 +35,27 @@ final class ApiPaths {
 
     private ApiPaths() {}
 
-    /** Where a path is served; it comes first. */
-    static List<String> all(String path) {
-        List<String> all = new ArrayList<>(List.of(path));
+    /** Returns every path at which an endpoint is served, the canonical one first. */
+    static List<String> aliases(String path) {
+        List<String> paths = new ArrayList<>(List.of(path));
         if (isApi(path)) {
             if (path.startsWith(VERSION + "/") || path.startsWith(OLLAMA)) {
-                all.add(VERSION + path);
+                paths.add(VERSION + path);
             }
             if (path.startsWith(VERSION) && isUnversioned(path.substring(VERSION.length()))) {
-                all.add(path.substring(VERSION.length()));
+                paths.add(path.substring(VERSION.length()));
             }
-            all.addAll(all.stream().map(one -> one + "/").toList());
+            paths.addAll(paths.stream().map(alias -> alias + "/").toList());
         }
-        return all;
+        return paths;
     }
 
-    /** The path that is meant by one of them. */
-    static String plain(String asked) {
-        String path = asked.endsWith("/") ? asked.substring(0, asked.length() - 1) : asked;
+    /** Maps an alias to its canonical path. */
+    static String canonical(String requested) {
+        String path =
+                requested.endsWith("/")
+                        ? requested.substring(0, requested.length() - 1)
+                        : requested;
         if (path.startsWith(VERSION + VERSION + "/") || path.startsWith(VERSION + OLLAMA)) {
             path = path.substring(VERSION.length());
         }
@@ -64,11 +67,11 @@ final class ApiPaths {
                 .anyMatch(known -> path.equals(known) || path.startsWith(known + "/"));
     }
 
-    /** Whether a path, as it is meant, belongs to the API, and not to the pages. */
-    static boolean isApi(String plain) {
-        return plain.startsWith(VERSION + "/")
-                || plain.startsWith(OLLAMA)
-                || LLAMA.contains(plain)
-                || RerankService.PATHS.contains(plain);
+    /** True if a canonical path belongs to the API and not to the web pages. */
+    static boolean isApi(String canonicalPath) {
+        return canonicalPath.startsWith(VERSION + "/")
+                || canonicalPath.startsWith(OLLAMA)
+                || LLAMA_SERVER.contains(canonicalPath)
+                || RerankService.PATHS.contains(canonicalPath);
     }
 }

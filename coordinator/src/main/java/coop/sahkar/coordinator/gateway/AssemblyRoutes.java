@@ -17,22 +17,24 @@ import java.util.function.IntFunction;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** What members decide together, and who somebody is. */
+/** The HTTP endpoints for members: the caller's account, join tokens, proposals and votes. */
 final class AssemblyRoutes {
-    private static final int INVITED_MINUTES = 60;
+    private static final int JOIN_TOKEN_TTL_MINUTES = 60;
 
-    private final AccountService desk;
-    private final IntFunction<String> invitation;
+    private final AccountService accounts;
+    private final IntFunction<String> joinTokens;
 
     /**
-     * @param invitation a token for one worker, good for so many minutes
+     * Creates the endpoints.
+     *
+     * @param joinTokens creates a join token for one worker, valid for the given minutes
      */
-    AssemblyRoutes(AccountService desk, IntFunction<String> invitation) {
-        this.desk = desk;
-        this.invitation = invitation;
+    AssemblyRoutes(AccountService accounts, IntFunction<String> joinTokens) {
+        this.accounts = accounts;
+        this.joinTokens = joinTokens;
     }
 
-    /** By path. */
+    /** Returns the services by path. */
     Map<String, HttpService> services() {
         return Map.of(
                 "/v1/account",
@@ -46,75 +48,78 @@ final class AssemblyRoutes {
                 new AdminEndpoint(Map.of(HttpMethod.POST, this::vote)));
     }
 
-    /** Whose key was shown, and what it may do. */
-    private HttpResponse account(AdminRequest asked) {
-        Caller caller = asked.caller();
+    /** Describes the caller's account and permissions. */
+    private HttpResponse account(AdminRequest request) {
+        Caller caller = request.caller();
         ObjectNode json = Json.object().put("object", "account");
-        json.put("account", caller.keyed() ? caller.name() : null);
-        json.put("role", caller.keyed() ? caller.role().word() : null);
+        json.put("account", caller.authenticated() ? caller.name() : null);
+        json.put("role", caller.authenticated() ? caller.role().label() : null);
         json.put("tier", caller.tier().name());
-        json.put("votes", caller.ownsKeys());
-        json.put("invites", desk.invites(caller));
+        json.put("votes", caller.canManageOwnKeys());
+        json.put("invites", accounts.mayInvite(caller));
         return Json.response(200, json);
     }
 
-    private HttpResponse invite(AdminRequest asked) {
-        desk.mustInvite(asked.caller());
+    private HttpResponse invite(AdminRequest request) {
+        accounts.requireMayInvite(request.caller());
         ObjectNode json = Json.object().put("object", "join_token");
-        json.put("token", invitation.apply(INVITED_MINUTES));
-        return Json.response(200, json.put("minutes", INVITED_MINUTES));
+        json.put("token", joinTokens.apply(JOIN_TOKEN_TTL_MINUTES));
+        return Json.response(200, json.put("minutes", JOIN_TOKEN_TTL_MINUTES));
     }
 
-    private HttpResponse list(AdminRequest asked) {
+    private HttpResponse list(AdminRequest request) {
         ObjectNode json = Json.object().put("object", "list");
-        json.put("members_decide", desk.policy().votes().membersDecide());
+        json.put("members_decide", accounts.policy().votes().membersDecide());
         ArrayNode data = json.putArray("data");
-        desk.assembly().proposals().forEach(p -> data.add(json(p, asked.caller())));
+        accounts.assembly().proposals().forEach(p -> data.add(json(p, request.caller())));
         return Json.response(200, json);
     }
 
-    private HttpResponse propose(AdminRequest asked) {
-        JsonFields body = asked.body();
+    private HttpResponse propose(AdminRequest request) {
+        JsonFields body = request.body();
         List<Change> changes = new ArrayList<>();
         body.settings("changes").forEach((name, value) -> changes.add(new Change(name, value)));
-        Proposal made = desk.assembly().propose(asked.caller(), body.text("why", ""), changes);
-        return Json.response(200, json(made, asked.caller()));
+        Proposal created =
+                accounts.assembly().propose(request.caller(), body.text("why", ""), changes);
+        return Json.response(200, json(created, request.caller()));
     }
 
-    private HttpResponse vote(AdminRequest asked) {
-        JsonFields body = asked.body();
+    private HttpResponse vote(AdminRequest request) {
+        JsonFields body = request.body();
         if (!body.has("in_favour")) {
             throw new InvalidRequestException(
                     "in_favour", "in_favour is missing; it is true or false.");
         }
-        Proposal now =
-                desk.assembly().vote(asked.caller(), asked.named("id"), body.flag("in_favour"));
-        return Json.response(200, json(now, asked.caller()));
+        Proposal updated =
+                accounts.assembly()
+                        .vote(request.caller(), request.pathParam("id"), body.flag("in_favour"));
+        return Json.response(200, json(updated, request.caller()));
     }
 
     private ObjectNode json(Proposal proposal, Caller caller) {
-        ProposalMessage told = ProposalMessages.message(desk, proposal);
-        ObjectNode json = Json.object().put("object", "proposal").put("id", told.getId());
-        json.put("author", told.getAuthor());
-        json.put("why", told.getWhy());
-        Map<String, String> now = desk.policy().all();
+        ProposalMessage message = ProposalMessages.toMessage(accounts, proposal);
+        ObjectNode json = Json.object().put("object", "proposal").put("id", message.getId());
+        json.put("author", message.getAuthor());
+        json.put("why", message.getWhy());
+        Map<String, String> currentSettings = accounts.policy().all();
         ArrayNode changes = json.putArray("changes");
-        for (PolicySetting change : told.getChangesList()) {
-            ObjectNode one = changes.addObject().put("name", change.getName());
-            one.put("value", change.getValue());
-            one.put("now", now.get(change.getName()));
+        for (PolicySetting change : message.getChangesList()) {
+            ObjectNode changeJson = changes.addObject().put("name", change.getName());
+            changeJson.put("value", change.getValue());
+            changeJson.put("now", currentSettings.get(change.getName()));
         }
-        json.put("opened_at", told.getOpenedAtMillis() / 1_000);
-        json.put("closes_at", told.getClosesAtMillis() / 1_000);
-        json.put("outcome", told.getOutcome());
-        json.put("yes", told.getYes());
-        json.put("no", told.getNo());
-        json.put("members", told.getMembers());
-        json.put("votes_needed", told.getVotesNeeded());
-        json.put("log_index", told.getLogIndex() == 0 ? null : told.getLogIndex());
+        json.put("opened_at", message.getOpenedAtMillis() / 1_000);
+        json.put("closes_at", message.getClosesAtMillis() / 1_000);
+        json.put("outcome", message.getOutcome());
+        json.put("yes", message.getYes());
+        json.put("no", message.getNo());
+        json.put("members", message.getMembers());
+        json.put("votes_needed", message.getVotesNeeded());
+        json.put("log_index", message.getLogIndex() == 0 ? null : message.getLogIndex());
         json.put(
                 "may_vote",
-                proposal.open() && desk.assembly().voters(proposal).contains(caller.account()));
+                proposal.isOpen()
+                        && accounts.assembly().voters(proposal).contains(caller.account()));
         json.put("own_vote", proposal.votes().get(caller.account()));
         return json;
     }

@@ -7,54 +7,59 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * An answer whose beginning its caller gives, as the last message and in the role of the assistant.
- * Anthropic's and Ollama's callers get it continued always; OpenAI's, among them agents that hear
- * one another, only if they say so.
+ * Assistant prefill: the caller supplies the start of the response as a final assistant message.
+ * Anthropic and Ollama requests always continue such a message. OpenAI requests must opt in,
+ * because multi-agent chats may also end with an assistant message.
  */
 final class AssistantPrefill {
-    /** As vLLM has it. */
+    /** vLLM's request field. */
     private static final String FIELD = "continue_final_message";
 
-    /** The same in the message itself, as Mistral and DeepSeek have it. */
-    private static final String IN_MESSAGE = "prefix";
+    /** The per-message flag of Mistral and DeepSeek. */
+    private static final String MESSAGE_FIELD = "prefix";
 
     private AssistantPrefill() {}
 
-    /** Has a chat continued that was rewritten from an API where that is the rule. */
-    static void expect(ObjectNode chat) {
+    /**
+     * Enables prefill for a chat translated from an API that continues a final assistant message by
+     * default.
+     */
+    static void enableIfPresent(ObjectNode chat) {
         JsonNode messages = chat.path("messages");
         JsonNode last = messages.path(messages.size() - 1);
         JsonNode content = last.path("content");
-        boolean begun =
+        boolean isPrefill =
                 last.path("role").asString("").equals("assistant")
                         && !(content.isString()
                                 ? content.stringValue().isEmpty()
                                 : content.isEmpty())
                         && last.path("tool_calls").isEmpty();
-        boolean free =
+        boolean toolCallOptional =
                 !chat.has("tool_choice")
                         || chat.path("tool_choice").asString("").matches("auto|none");
-        if (begun && messages.size() > 1 && free && !chat.has("response_format")) {
+        if (isPrefill && messages.size() > 1 && toolCallOptional && !chat.has("response_format")) {
             chat.put(FIELD, true);
         }
     }
 
     /**
-     * Reads whether the last message is to be continued.
+     * Returns true if the request asks to continue its last message.
      *
-     * @param grammar what the answer is held to
-     * @throws InvalidRequestException if it cannot be
+     * @param grammar the grammar that constrains the response
+     * @throws InvalidRequestException if the message cannot be continued
      */
     static boolean read(JsonFields fields, Chat chat, String grammar) {
         JsonNode messages = fields.get("messages");
         if (!fields.flag(FIELD)
                 && (messages == null
-                        || !messages.path(messages.size() - 1).path(IN_MESSAGE).asBoolean(false))) {
+                        || !messages.path(messages.size() - 1)
+                                .path(MESSAGE_FIELD)
+                                .asBoolean(false))) {
             return false;
         }
         ChatMessage last = chat.getMessages(chat.getMessagesCount() - 1);
-        boolean begun = last.getRole().equals("assistant") && last.getCallsCount() == 0;
-        if (!begun || chat.getMessagesCount() == 1) {
+        boolean isPrefill = last.getRole().equals("assistant") && last.getCallsCount() == 0;
+        if (!isPrefill || chat.getMessagesCount() == 1) {
             throw new InvalidRequestException(
                     FIELD, "Only a text of the assistant behind other messages can be continued.");
         }

@@ -27,9 +27,9 @@ import java.util.concurrent.TimeoutException;
 import java.util.random.RandomGenerator;
 
 /**
- * Puts questions of audits to heads, as this gateway puts those of users: same calls, same tickets,
- * same terms, so that no worker can tell them apart. The commons pays. A route that has to be
- * mended on the way counts for nothing, and users go first.
+ * Sends audit requests to heads with the same calls, tickets and parameters as user requests, so
+ * that workers cannot tell them apart. The commons account pays. A generation whose route needs
+ * repair is discarded, and user requests take priority.
  */
 final class AuditClient implements ProbeRunner {
     private static final int TIMEOUT_SECONDS = 60;
@@ -43,23 +43,23 @@ final class AuditClient implements ProbeRunner {
     }
 
     @Override
-    public ProbeResult ask(
+    public ProbeResult run(
             ProbeRequest question, Collection<String> avoid, Collection<String> prefer)
             throws InterruptedException {
-        if (runner.waiting() > 0) {
+        if (runner.queuedCount() > 0) {
             return new ProbeResult.Failed("users wait for room");
         }
         GenerateRequest request = request(question);
-        RouteQuery wish =
+        RouteQuery routeRequest =
                 new RouteQuery(
                         question.modelId(),
-                        RequestRules.positionsBound(request),
+                        RequestRules.positionsToReserve(request),
                         Set.copyOf(avoid),
                         prefer.stream().map(worker -> new PreferredStage(worker, null)).toList(),
                         null,
                         0,
                         "");
-        return switch (AdmissionController.draw(runner.routes(), wish)) {
+        return switch (AdmissionController.selectRoute(runner.routes(), routeRequest)) {
             case RouteResult.Found(var route) -> ask(route.ticket(), request);
             case RouteResult.NoRoute(var problem, var _)
                     when problem.kind() == Problem.Kind.MODEL_INCOMPLETE ->
@@ -73,8 +73,8 @@ final class AuditClient implements ProbeRunner {
         GenerateRequest.Builder request =
                 GenerateRequest.newBuilder()
                         .setModel(question.modelId())
-                        .setMaxTokens(question.tokens())
-                        .setRequestId(RequestIds.made())
+                        .setMaxTokens(question.maxTokens())
+                        .setRequestId(RequestIds.generate())
                         .setSampling(
                                 SamplingMessage.newBuilder()
                                         .setTemperature(question.seed() == 0 ? 0 : 1)
@@ -85,32 +85,39 @@ final class AuditClient implements ProbeRunner {
                             .addMessages(
                                     ChatMessage.newBuilder()
                                             .setRole("user")
-                                            .setContent(question.text())));
+                                            .setContent(question.prompt())));
         } else {
-            request.setPrompt(question.text());
+            request.setPrompt(question.prompt());
         }
-        return RequestRules.completed(request.build(), random.nextLong());
+        return RequestRules.withSamplingDefaults(request.build(), random.nextLong());
     }
 
     private ProbeResult ask(SealedTicket ticket, GenerateRequest request)
             throws InterruptedException {
         RouteStage head = ticket.ticket().head();
-        ResumePlan plan = new ResumePlan(runner.patience());
-        plan.drawn(ticket.ticket());
-        Collector ear = new Collector(ticket, request);
-        HeadCall call = new HeadCall(head.workerId(), runner.address(head), ear, runner.time());
+        ResumePlan plan = new ResumePlan(runner.timeouts());
+        plan.onRoute(ticket.ticket());
+        Collector collector = new Collector(ticket, request);
+        HeadCall call =
+                new HeadCall(head.workerId(), runner.address(head), collector, runner.time());
         long timeoutSeconds = runner.time().stretch(TIMEOUT_SECONDS);
         try {
             call.start(
-                    runner.heads().to(call.workerId(), call.endpoint()),
+                    runner.heads().get(call.workerId(), call.endpoint()),
                     HeadRequests.run(
-                            ticket, request, plan, runner.time().unixMillis(), runner.restMillis()),
+                            ticket,
+                            request,
+                            plan,
+                            runner.time().unixMillis(),
+                            runner.sessionCacheMillis()),
                     Deadline.after(timeoutSeconds, TimeUnit.SECONDS));
-            call.request();
-            return ear.reply.get(timeoutSeconds, TimeUnit.SECONDS);
-        } catch (IllegalArgumentException | IllegalStateException | ExecutionException lost) {
+            call.requestNext();
+            return collector.reply.get(timeoutSeconds, TimeUnit.SECONDS);
+        } catch (IllegalArgumentException
+                | IllegalStateException
+                | ExecutionException unreachable) {
             return new ProbeResult.Failed(head.workerId() + " cannot be reached");
-        } catch (TimeoutException late) {
+        } catch (TimeoutException timeout) {
             call.cancel("it took too long");
             return new ProbeResult.Failed(head.workerId() + " took too long");
         } finally {
@@ -118,52 +125,52 @@ final class AuditClient implements ProbeRunner {
         }
     }
 
-    /** Hears one answer. The calls of one stream come one after the other. */
+    /** Collects one completion. The callbacks of one stream are serialized. */
     private final class Collector implements HeadCall.Receiver {
         private final CompletableFuture<ProbeResult> reply = new CompletableFuture<>();
         private final List<Integer> tokens = new ArrayList<>();
         private final StringBuilder text = new StringBuilder();
         private final List<String> workers;
-        private final int most;
+        private final int maxTokens;
         private final GenerationMeter meter;
 
         Collector(SealedTicket ticket, GenerateRequest request) {
             workers = ticket.ticket().stages().stream().map(RouteStage::workerId).toList();
-            most = request.getMaxTokens();
-            meter = runner.meter("", request);
-            meter.along(ticket.ticket());
+            maxTokens = request.getMaxTokens();
+            meter = runner.newMeter("", request);
+            meter.onRoute(ticket.ticket());
         }
 
         @Override
-        public void received(HeadCall call, GenerationEvent event) {
+        public void onEvent(HeadCall call, GenerationEvent event) {
             if (event.hasRerouted()) {
-                silent(call, "its route was mended");
+                abort(call, "its route was mended");
             } else if (event.hasFailed()) {
-                silent(call, event.getFailed().getProblem().getMessage());
+                abort(call, event.getFailed().getProblem().getMessage());
             } else if (event.hasFinished()) {
-                meter.finished(nowMillis());
+                meter.onFinished(nowMillis());
                 meter.settle();
                 reply.complete(new ProbeResult.Completed(workers, tokens, text.toString()));
             } else {
-                meter.heard(event, null, nowMillis());
+                meter.onEvent(event, null, nowMillis());
                 tokens.addAll(event.getDelta().getTokensList());
                 text.append(event.getDelta().getText());
-                if (tokens.size() > most) {
-                    silent(call, call.workerId() + " said more than it was asked for");
+                if (tokens.size() > maxTokens) {
+                    abort(call, call.workerId() + " said more than it was asked for");
                 } else {
-                    call.request();
+                    call.requestNext();
                 }
             }
         }
 
-        private void silent(HeadCall call, String why) {
+        private void abort(HeadCall call, String reason) {
             meter.settle();
-            reply.complete(new ProbeResult.Failed(why));
-            call.cancel(why);
+            reply.complete(new ProbeResult.Failed(reason));
+            call.cancel(reason);
         }
 
         @Override
-        public void ended(HeadCall call, Status status) {
+        public void onClose(HeadCall call, Status status) {
             if (reply.complete(new ProbeResult.Failed(call.workerId() + " broke off: " + status))) {
                 meter.settle();
             }

@@ -10,12 +10,12 @@ import coop.sahkar.proto.Problem;
 import java.util.Set;
 
 /**
- * Lets nobody through to the API whose key is wrong, or who shows none where one is asked for.
- * Every path of the API is behind it, those to come included; open are the pages that say how the
- * pool fares. gRPC services ask for themselves, since they refuse in another form.
+ * Rejects API requests with an invalid key, or with no key if one is required. It covers every API
+ * path by default, except the public status endpoints. gRPC services authenticate on their own
+ * because their errors have another format.
  */
 final class AuthFilter extends SimpleDecoratingHttpService {
-    private static final Set<String> OPEN =
+    private static final Set<String> PUBLIC_PATHS =
             Set.of(
                     "/v1/policy",
                     "/api/version",
@@ -23,23 +23,23 @@ final class AuthFilter extends SimpleDecoratingHttpService {
                     PoolRoutes.MACHINES,
                     PoolRoutes.EVENTS);
 
-    private final ApiKeyAuthenticator doorkeeper;
+    private final ApiKeyAuthenticator authenticator;
 
-    AuthFilter(ApiKeyAuthenticator doorkeeper, HttpService delegate) {
+    AuthFilter(ApiKeyAuthenticator authenticator, HttpService delegate) {
         super(delegate);
-        this.doorkeeper = doorkeeper;
+        this.authenticator = authenticator;
     }
 
     @Override
     public HttpResponse serve(ServiceRequestContext context, HttpRequest request) throws Exception {
-        String path = ApiPaths.plain(context.path());
-        if (!ApiPaths.isApi(path) || OPEN.contains(path)) {
+        String path = ApiPaths.canonical(context.path());
+        if (!ApiPaths.isApi(path) || PUBLIC_PATHS.contains(path)) {
             return unwrap().serve(context, request);
         }
-        return switch (Callers.identify(doorkeeper, context)) {
+        return switch (Callers.authenticate(authenticator, context)) {
             case ApiKeyAuthenticator.Result.Accepted _ -> unwrap().serve(context, request);
             case ApiKeyAuthenticator.Result.Refused(Problem problem) ->
-                    ApiDialect.of(path).refused(problem);
+                    ApiDialect.of(path).errorResponse(problem);
         };
     }
 }

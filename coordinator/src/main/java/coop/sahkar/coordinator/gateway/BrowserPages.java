@@ -11,67 +11,67 @@ import coop.sahkar.coordinator.page.PageFiles;
 import coop.sahkar.coordinator.page.PageFiles.PageFile;
 import org.jspecify.annotations.Nullable;
 
-/** The pages for people with a browser, which show nothing that the routes for programs lack. */
+/** Serves the web UI, which shows nothing that the HTTP API does not also provide. */
 final class BrowserPages {
-    /** Under it lie the files that a page is made of. */
-    static final String FILES = "/page/{digest}/{name}";
+    /** The path pattern of the UI's static assets. */
+    static final String ASSET_PATH = "/page/{digest}/{name}";
 
     /**
-     * What a page may do: run our own scripts, and speak with this coordinator. Nothing that a
-     * model writes becomes a script, and nothing is asked of another host.
+     * The UI may only run its own scripts and connect to this coordinator. Model output can never
+     * become a script, and no other host is contacted.
      */
-    private static final String POLICY =
+    private static final String CONTENT_SECURITY_POLICY =
             "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:;"
                     + " connect-src 'self'; base-uri 'none'; form-action 'none';"
                     + " frame-ancestors 'none'; require-trusted-types-for 'script';"
                     + " trusted-types dompurify sahkar";
 
-    private static final String FOR_EVER = "public, max-age=31536000, immutable";
+    private static final String CACHE_FOREVER = "public, max-age=31536000, immutable";
 
-    private @Nullable PageFiles read;
+    private @Nullable PageFiles loaded;
 
-    /** They are read when first somebody looks: most coordinators are asked by programs only. */
+    /** Loads the assets lazily, since most coordinators only serve API clients. */
     private synchronized PageFiles files() {
-        PageFiles known = read;
-        if (known == null) {
-            known = PageFiles.read();
-            read = known;
+        PageFiles cached = loaded;
+        if (cached == null) {
+            cached = PageFiles.read();
+            loaded = cached;
         }
-        return known;
+        return cached;
     }
 
-    /** Whether it is a browser that asks for a page, and not a program. */
-    static boolean wanted(ServiceRequestContext context) {
+    /** Returns whether the request comes from a browser rather than an API client. */
+    static boolean acceptsHtml(ServiceRequestContext context) {
         String accepted = context.request().headers().get(HttpHeaderNames.ACCEPT, "");
         return accepted.contains("text/html");
     }
 
-    /** The page; which part of it is shown, it finds out by its own address. */
+    /** Serves the single-page shell, which selects its view from the URL. */
     HttpResponse page(ServiceRequestContext context) {
         return response(context, files().shell(), "no-cache");
     }
 
-    /** One of the files that it is made of. */
+    /** Serves a static asset. */
     HttpResponse file(ServiceRequestContext context) {
         PageFiles files = files();
         @Nullable PageFile file = files.file(String.valueOf(context.pathParam("name")));
         if (file == null) {
-            return OpenAiErrors.plain(404, HttpErrorHandler.NOTHING_HERE, "unknown_path");
+            return OpenAiErrors.httpError(404, HttpErrorHandler.NOT_FOUND_MESSAGE, "unknown_path");
         }
         boolean current = files.digest().equals(context.pathParam("digest"));
-        return response(context, file, current ? FOR_EVER : "no-store");
+        return response(context, file, current ? CACHE_FOREVER : "no-store");
     }
 
     private static HttpResponse response(
-            ServiceRequestContext context, PageFile file, String caching) {
-        RequestHeaders asked = context.request().headers();
-        boolean gzip = asked.get(HttpHeaderNames.ACCEPT_ENCODING, "").contains("gzip");
+            ServiceRequestContext context, PageFile file, String cacheControl) {
+        RequestHeaders requestHeaders = context.request().headers();
+        boolean gzip = requestHeaders.get(HttpHeaderNames.ACCEPT_ENCODING, "").contains("gzip");
         ResponseHeadersBuilder headers =
                 ResponseHeaders.builder(200)
                         .contentType(MediaType.parse(file.type()))
-                        .set(HttpHeaderNames.CACHE_CONTROL, caching)
+                        .set(HttpHeaderNames.CACHE_CONTROL, cacheControl)
                         .set(HttpHeaderNames.VARY, "accept, accept-encoding")
-                        .set(HttpHeaderNames.CONTENT_SECURITY_POLICY, POLICY)
+                        .set(HttpHeaderNames.CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY)
                         .set(HttpHeaderNames.X_CONTENT_TYPE_OPTIONS, "nosniff")
                         .set(HttpHeaderNames.REFERRER_POLICY, "no-referrer");
         if (gzip) {

@@ -16,22 +16,22 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An answer in one piece: its choices are gathered, up to a bound, and sent when all are complete.
- * What goes wrong with one ends all.
+ * A non-streaming completion. Buffers its choices, up to a size limit, and responds when all have
+ * finished. A failure of one choice ends all of them.
  */
 final class BufferedCompletion {
-    private final CompletableFuture<HttpResponse> answer = new CompletableFuture<>();
-    private final HttpResponse response = HttpResponse.of(answer);
+    private final CompletableFuture<HttpResponse> result = new CompletableFuture<>();
+    private final HttpResponse response = HttpResponse.of(result);
     private final CompletionHeaders headers;
     private final RunGroup runs = new RunGroup();
 
-    // All below: guarded by this.
+    // The fields below are guarded by this.
     private final ApiFormat format;
     private final List<ChoiceListener> choices = new ArrayList<>();
     private @Nullable Finished total;
-    private long size;
-    private int open;
-    private boolean over;
+    private long sizeBytes;
+    private int openChoices;
+    private boolean done;
 
     BufferedCompletion(ApiFormat format, CompletionHeaders headers) {
         this.format = format;
@@ -48,16 +48,15 @@ final class BufferedCompletion {
         return runs;
     }
 
-    /** The response to give to the reader. */
     HttpResponse response() {
         return response;
     }
 
-    /** Hears of the next choice; all are made before the first begins. */
-    synchronized GenerationListener choice() {
+    /** Adds the listener of the next choice. All must be added before the first run starts. */
+    synchronized GenerationListener addChoiceListener() {
         ChoiceListener choice = new ChoiceListener();
         choices.add(choice);
-        open++;
+        openChoices++;
         return choice;
     }
 
@@ -70,12 +69,12 @@ final class BufferedCompletion {
         }
 
         @Override
-        public void event(GenerationEvent event) {
+        public void onEvent(GenerationEvent event) {
             switch (event.getEventCase()) {
-                case STARTED -> started(event.getStarted());
+                case STARTED -> handleStarted(event.getStarted());
                 case DELTA -> {
-                    if (!gather(deltas, event.getDelta())) {
-                        fail(tooLong());
+                    if (!append(deltas, event.getDelta())) {
+                        fail(tooLarge());
                         return;
                     }
                 }
@@ -90,16 +89,16 @@ final class BufferedCompletion {
                 }
                 case PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
             }
-            next();
+            requestNext();
         }
 
-        ApiFormat.Choice complete() {
+        ApiFormat.Choice toChoice() {
             return new ApiFormat.Choice(
                     deltas, finished == null ? Finished.getDefaultInstance() : finished);
         }
     }
 
-    private static Problem tooLong() {
+    private static Problem tooLarge() {
         return Problem.of(
                 Problem.Kind.INTERNAL,
                 "The answer grew too long to send in one piece; ask for a stream.");
@@ -107,42 +106,42 @@ final class BufferedCompletion {
 
     private void cancelAll() {
         synchronized (this) {
-            over = true;
+            done = true;
         }
         runs.cancel();
     }
 
-    private synchronized void started(Started started) {
-        format.started(started);
-        headers.started(started);
+    private synchronized void handleStarted(Started started) {
+        format.onStarted(started);
+        headers.onStarted(started);
     }
 
-    private synchronized boolean gather(List<Delta> deltas, Delta more) {
-        size += more.getSerializedSize();
-        deltas.add(more);
-        return size <= GatewayLimits.MAX_ANSWER_BYTES;
+    private synchronized boolean append(List<Delta> deltas, Delta delta) {
+        sizeBytes += delta.getSerializedSize();
+        deltas.add(delta);
+        return sizeBytes <= GatewayLimits.MAX_RESPONSE_BYTES;
     }
 
     private void fail(Problem problem) {
-        answer.complete(format.refused(problem));
+        result.complete(format.errorResponse(problem));
         cancelAll();
     }
 
-    private synchronized void finish(Finished end) {
-        total = format.together(total, end);
-        open--;
-        if (open > 0 || over) {
+    private synchronized void finish(Finished finished) {
+        total = format.sumUsage(total, finished);
+        openChoices--;
+        if (openChoices > 0 || done) {
             return;
         }
-        over = true;
+        done = true;
         ResponseHeadersBuilder builder =
                 ResponseHeaders.builder(200).contentType(MediaType.JSON_UTF_8);
         headers.addTo(builder);
-        headers.finished(builder, end);
-        answer.complete(
+        headers.addTimings(builder, finished);
+        result.complete(
                 HttpResponse.of(
                         builder.build(),
-                        format.whole(
-                                choices.stream().map(ChoiceListener::complete).toList(), total)));
+                        format.responseBody(
+                                choices.stream().map(ChoiceListener::toChoice).toList(), total)));
     }
 }

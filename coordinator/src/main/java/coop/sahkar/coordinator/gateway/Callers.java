@@ -8,33 +8,33 @@ import coop.sahkar.coordinator.accounts.Caller;
 import io.netty.util.AttributeKey;
 import java.util.Objects;
 
-/** Whose a request is: found out at the door, and remembered with the request. */
+/** Authenticates the caller of an HTTP request and stores it in the request context. */
 final class Callers {
-    /** Where some SDKs put the key. */
-    static final String API_KEY = "x-api-key";
+    /** The header in which some SDKs send the API key. */
+    static final String API_KEY_HEADER = "x-api-key";
 
     private static final AttributeKey<Caller> CALLER =
             AttributeKey.valueOf(Callers.class, "CALLER");
 
     private Callers() {}
 
-    /** Whose a request is that came through the door. */
+    /** Returns the caller of a request that has been authenticated. */
     static Caller of(ServiceRequestContext context) {
         return Objects.requireNonNull(context.attr(CALLER), "nobody was asked for a key");
     }
 
-    /** Finds out whose it is, and remembers that if it is somebody who may ask. */
-    static ApiKeyAuthenticator.Result identify(
-            ApiKeyAuthenticator doorkeeper, ServiceRequestContext context) {
+    /** Authenticates a request and, on success, stores its caller. */
+    static ApiKeyAuthenticator.Result authenticate(
+            ApiKeyAuthenticator authenticator, ServiceRequestContext context) {
         RequestHeaders headers = context.request().headers();
-        ApiKeyAuthenticator.Result entry =
-                doorkeeper.identify(
+        ApiKeyAuthenticator.Result result =
+                authenticator.authenticate(
                         headers.get(HttpHeaderNames.AUTHORIZATION),
-                        headers.get(API_KEY),
+                        headers.get(API_KEY_HEADER),
                         context.clientAddress());
-        if (entry instanceof ApiKeyAuthenticator.Result.Accepted(Caller caller)) {
+        if (result instanceof ApiKeyAuthenticator.Result.Accepted(Caller caller)) {
             context.setAttr(CALLER, caller);
         }
-        return entry;
+        return result;
     }
 }

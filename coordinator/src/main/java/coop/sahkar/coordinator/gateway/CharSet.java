@@ -5,53 +5,55 @@ import java.util.BitSet;
 import java.util.List;
 
 /**
- * Characters that may stand at a place of a JSON string, as a grammar. ASCII one by one; of all
- * others either none, or all but some.
+ * A set of characters allowed at one position of a JSON string, convertible to GBNF. ASCII
+ * characters are listed individually, and the others as ranges.
  *
- * @param ascii those below 128
- * @param others ranges of others, each {@code from, to}
+ * @param ascii the code points below 128
+ * @param nonAscii the other code points, as inclusive {@code from, to} ranges
  */
-record CharSet(BitSet ascii, List<int[]> others) {
-    private static final int ASCII = 128;
-    private static final int LAST = 0x10FFFF;
+record CharSet(BitSet ascii, List<int[]> nonAscii) {
+    private static final int ASCII_SIZE = 128;
+    private static final int MAX_CODE_POINT = 0x10FFFF;
 
     static CharSet range(int from, int to) {
         BitSet ascii = new BitSet();
-        ascii.set(Math.min(from, ASCII), Math.min(to + 1, ASCII));
+        ascii.set(Math.min(from, ASCII_SIZE), Math.min(to + 1, ASCII_SIZE));
         return new CharSet(
-                ascii, to < ASCII ? List.of() : List.of(new int[] {Math.max(from, ASCII), to}));
+                ascii,
+                to < ASCII_SIZE ? List.of() : List.of(new int[] {Math.max(from, ASCII_SIZE), to}));
     }
 
     static CharSet of(String ranges) {
         CharSet all = new CharSet(new BitSet(), List.of());
         for (int i = 0; i < ranges.length(); i += 2) {
-            all = all.and(range(ranges.charAt(i), ranges.charAt(i + 1)));
+            all = all.union(range(ranges.charAt(i), ranges.charAt(i + 1)));
         }
         return all;
     }
 
-    CharSet and(CharSet more) {
-        BitSet both = (BitSet) ascii.clone();
-        both.or(more.ascii);
-        List<int[]> all = new ArrayList<>(others);
-        all.addAll(more.others);
-        return new CharSet(both, all);
+    CharSet union(CharSet other) {
+        BitSet merged = (BitSet) ascii.clone();
+        merged.or(other.ascii);
+        List<int[]> all = new ArrayList<>(nonAscii);
+        all.addAll(other.nonAscii);
+        return new CharSet(merged, all);
     }
 
-    /** All others; where some beyond ASCII belong to it, none of those. */
-    CharSet not() {
-        BitSet rest = new BitSet();
-        rest.set(0, ASCII);
-        rest.andNot(ascii);
-        return new CharSet(rest, others.isEmpty() ? List.of(new int[] {ASCII, LAST}) : List.of());
+    /** Returns the complement. If this set has any non-ASCII character, the result has none. */
+    CharSet complement() {
+        BitSet inverted = new BitSet();
+        inverted.set(0, ASCII_SIZE);
+        inverted.andNot(ascii);
+        return new CharSet(
+                inverted,
+                nonAscii.isEmpty() ? List.of(new int[] {ASCII_SIZE, MAX_CODE_POINT}) : List.of());
     }
 
-    /** Whether no string can hold one of them. */
     boolean isEmpty() {
-        return ascii.isEmpty() && others.isEmpty();
+        return ascii.isEmpty() && nonAscii.isEmpty();
     }
 
-    /** A GBNF expression; what JSON writes as an escape is one there. */
+    /** Returns a GBNF expression. Characters that JSON escapes are matched in escaped form. */
     String grammar() {
         List<String> all = new ArrayList<>();
         StringBuilder plain = new StringBuilder();
@@ -70,10 +72,10 @@ record CharSet(BitSet ascii, List<int[]> others) {
             }
             from = ascii.nextSetBit(to + 1);
         }
-        for (int[] range : others) {
-            // Halves of surrogate pairs are no characters.
-            append(plain, range[0], Math.min(range[1], 0xD7FF));
-            append(plain, Math.max(range[0], 0xE000), range[1]);
+        for (int[] range : nonAscii) {
+            // Surrogates are not characters.
+            appendRange(plain, range[0], Math.min(range[1], 0xD7FF));
+            appendRange(plain, Math.max(range[0], 0xE000), range[1]);
         }
         if (!plain.isEmpty()) {
             all.addFirst("[" + plain + "]");
@@ -81,24 +83,24 @@ record CharSet(BitSet ascii, List<int[]> others) {
         return all.size() == 1 ? all.getFirst() : "(" + String.join(" | ", all) + ")";
     }
 
-    /** The same expressions for a text that is in no JSON string, and needs no escapes. */
+    /** Rewrites a grammar to match raw text instead of JSON escapes. */
     static String unquoted(String grammar) {
         return grammar.replaceAll("\"\\\\\\\\([nrt])\"", "\"\\\\$1\"")
                 .replaceAll("\"\\\\\\\\(\\\\[\"\\\\])\"", "\"$1\"");
     }
 
-    private static void append(StringBuilder plain, int from, int to) {
+    private static void appendRange(StringBuilder plain, int from, int to) {
         if (from <= to) {
             plain.append("\\U%08X-\\U%08X".formatted(from, to));
         }
     }
 
-    private static boolean isPlain(int unit) {
-        return unit >= 0x20 && unit < 0x7F && unit != '"' && unit != '\\';
+    private static boolean isPlain(int c) {
+        return c >= 0x20 && c < 0x7F && c != '"' && c != '\\';
     }
 
-    private static String escape(int unit) {
-        return switch (unit) {
+    private static String escape(int c) {
+        return switch (c) {
             case '"' -> "\"\\\\\\\"\"";
             case '\\' -> "\"\\\\\\\\\"";
             case '\n' -> "\"\\\\n\"";

@@ -16,112 +16,114 @@ import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The trail of a chat: one link for each message. Of a message with calls of functions its text and
- * the first call count, told apart as the caller was told them: he sends them back so, and may
- * write the arguments with other blanks.
+ * Hashes the prefixes of a chat, one per message. For a message with tool calls, it hashes the text
+ * and the first call as they were parsed for the caller, who sends them back that way. Whitespace
+ * in the arguments is ignored because callers may reformat them.
  */
 final class ChatPrefixHasher implements PrefixHasher {
-    /** Beginnings of a chat that are looked for: its newest messages may have been edited. */
-    private static final int MOST_BEGINNINGS = 16;
+    /** How many prefixes are looked up, since the latest messages may have been edited. */
+    private static final int MAX_PREFIXES = 16;
 
-    private final Deque<ByteBuffer> beginnings = new ArrayDeque<>();
+    private final Deque<ByteBuffer> prefixHashes = new ArrayDeque<>();
     private final HashChain chain;
-    private final Set<String> functions = new TreeSet<>();
-    private final StringBuilder name = new StringBuilder();
-    private final StringBuilder arguments = new StringBuilder();
-    private @Nullable OutputParser reader;
-    private boolean spoke;
+    private final Set<String> toolNames = new TreeSet<>();
+    private final StringBuilder callName = new StringBuilder();
+    private final StringBuilder callArguments = new StringBuilder();
+    private @Nullable OutputParser parser;
+    private boolean hasText;
 
     private ChatPrefixHasher(HashChain chain) {
         this.chain = chain;
     }
 
-    /** Goes on in a chain that has said whose chat it is and with which model. */
+    /** Hashes a chat into a chain that already covers the account and the model. */
     static ChatPrefixHasher of(HashChain chain, Chat chat) {
-        ChatPrefixHasher trail = new ChatPrefixHasher(chain);
+        ChatPrefixHasher hasher = new ChatPrefixHasher(chain);
         for (ChatTool tool : chat.getToolsList()) {
-            trail.functions.add(tool.getName());
+            hasher.toolNames.add(tool.getName());
         }
         for (ChatMessage message : chat.getMessagesList()) {
-            trail.begin(message.getRole());
-            trail.say(message.getContent());
+            hasher.beginMessage(message.getRole());
+            hasher.addText(message.getContent());
             if (message.getCallsCount() > 0) {
                 ChatCall call = message.getCalls(0);
-                trail.call(call.getName(), call.getArguments());
+                hasher.addToolCall(call.getName(), call.getArguments());
             }
-            trail.end();
+            hasher.endMessage();
         }
-        trail.begin("assistant");
-        return trail;
+        hasher.beginMessage("assistant");
+        return hasher;
     }
 
     @Override
-    public void started(Started started) {
-        if (reader == null) {
-            reader =
+    public void onStarted(Started started) {
+        if (parser == null) {
+            parser =
                     OutputParser.of(
-                            started, functions.isEmpty() ? null : new CallRules(functions, true));
+                            started, toolNames.isEmpty() ? null : new CallRules(toolNames, true));
         }
     }
 
     @Override
-    public void answer(String text) {
-        if (reader == null) {
-            say(text);
+    public void appendOutput(String text) {
+        if (parser == null) {
+            addText(text);
         } else {
-            reader.read(text).parts().forEach(this::take);
+            parser.parse(text).parts().forEach(this::addPart);
         }
     }
 
     @Override
-    public ByteBuffer answered() {
-        if (reader != null) {
-            reader.end().parts().forEach(this::take);
+    public ByteBuffer finish() {
+        if (parser != null) {
+            parser.end().parts().forEach(this::addPart);
         }
-        if (!name.isEmpty()) {
-            call(name.toString(), arguments.toString());
+        if (!callName.isEmpty()) {
+            addToolCall(callName.toString(), callArguments.toString());
         }
-        return chain.link();
+        return chain.nextHash();
     }
 
-    private void take(CallReader.Part part) {
+    private void addPart(CallReader.Part part) {
         switch (part) {
-            case CallReader.Part.Text(String text) -> say(text);
-            case CallReader.Part.Begun(int index, String called) when index == 0 ->
-                    name.append(called);
-            case CallReader.Part.Arguments(int index, String more) when index == 0 ->
-                    arguments.append(more);
+            case CallReader.Part.Text(String text) -> addText(text);
+            case CallReader.Part.Begun(int index, String toolName) when index == 0 ->
+                    callName.append(toolName);
+            case CallReader.Part.Arguments(int index, String fragment) when index == 0 ->
+                    callArguments.append(fragment);
             case CallReader.Part.Begun _, CallReader.Part.Arguments _, CallReader.Part.Ended _ -> {}
         }
     }
 
     @Override
-    public List<ByteBuffer> beginnings() {
-        return List.copyOf(beginnings);
+    public List<ByteBuffer> prefixHashes() {
+        return List.copyOf(prefixHashes);
     }
 
-    private void begin(String role) {
-        chain.link();
-        chain.sayWhole(role);
-        spoke = false;
+    private void beginMessage(String role) {
+        chain.nextHash();
+        chain.updateWithLength(role);
+        hasText = false;
     }
 
-    /** Blanks in front do not count: where nothing else stands before a call they are not told. */
-    private void say(String text) {
-        String said = spoke ? text : text.stripLeading();
-        spoke |= !said.isEmpty();
-        chain.say(said);
+    /**
+     * Ignores leading whitespace, which the caller does not receive if only a tool call follows.
+     */
+    private void addText(String text) {
+        String stripped = hasText ? text : text.stripLeading();
+        hasText |= !stripped.isEmpty();
+        chain.update(stripped);
     }
 
-    private void call(String function, String given) {
-        chain.sayWhole(function);
-        chain.sayWhole(Json.compact(given));
+    private void addToolCall(String toolName, String argumentsJson) {
+        chain.updateWithLength(toolName);
+        chain.updateWithLength(Json.compact(argumentsJson));
     }
 
-    private void end() {
-        beginnings.addFirst(chain.link());
-        if (beginnings.size() > MOST_BEGINNINGS) {
-            beginnings.removeLast();
+    private void endMessage() {
+        prefixHashes.addFirst(chain.nextHash());
+        if (prefixHashes.size() > MAX_PREFIXES) {
+            prefixHashes.removeLast();
         }
     }
 }

@@ -12,21 +12,22 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Reads the messages of an OpenAI chat. Faults in the latest turn are refused by their path, such
- * as {@code messages[2].role}; earlier ones are repaired (see {@link HistoryRepairs}).
+ * Parses the messages of an OpenAI chat. Errors in the latest turn are rejected with their path,
+ * such as {@code messages[2].role}; earlier ones are repaired (see {@link HistoryRepairs}).
  */
 final class ChatReader {
     /** Replaces an image, audio or any other part that is not text. */
-    static final String NO_TEXT = "[Something that is no text. You can read text only.]";
+    static final String NON_TEXT_PLACEHOLDER =
+            "[Something that is no text. You can read text only.]";
 
     private static final String ASSISTANT = "assistant";
     private static final String TOOL = "tool";
 
-    /** What other APIs and services call a part that is text. */
-    private static final Set<String> TEXTS = Set.of("text", "input_text", "output_text");
+    /** The names that various APIs use for a text part. */
+    private static final Set<String> TEXT_PART_TYPES = Set.of("text", "input_text", "output_text");
 
-    /** What a model thought is not said again. */
-    private static final Set<String> THOUGHTS =
+    /** Reasoning parts, which are dropped from the history. */
+    private static final Set<String> REASONING_PART_TYPES =
             Set.of("thinking", "redacted_thinking", "reasoning");
 
     private final HistoryRepairs repairs;
@@ -39,54 +40,55 @@ final class ChatReader {
     Chat read(@Nullable JsonNode messages) {
         List<ToolCallHistory.Entry> entries = new ArrayList<>();
         repairs.forEach(
-                required(messages),
+                requireMessages(messages),
                 "messages",
-                (node, at) -> {
+                (node, path) -> {
                     if (node instanceof ObjectNode message) {
                         String toolName =
                                 message.path("tool_name")
                                         .asString(message.path("name").asString(""));
-                        entries.add(new ToolCallHistory.Entry(message(message, at), toolName));
+                        entries.add(
+                                new ToolCallHistory.Entry(readMessage(message, path), toolName));
                     } else {
-                        repairs.refuseIfLatest(at, "must be an object with role and content.");
+                        repairs.refuseIfLatest(path, "must be an object with role and content.");
                     }
                 });
-        return Chat.newBuilder().addAllMessages(ToolCallHistory.paired(entries, repairs)).build();
+        return Chat.newBuilder().addAllMessages(ToolCallHistory.pair(entries, repairs)).build();
     }
 
-    /** The field {@code messages} of any API; refused unless it is an array with a message. */
-    static JsonNode required(@Nullable JsonNode messages) {
+    /** Returns the {@code messages} field of any API; rejects it unless it is a non-empty array. */
+    static JsonNode requireMessages(@Nullable JsonNode messages) {
         if (messages == null || !messages.isArray() || messages.isEmpty()) {
             throw new InvalidRequestException("messages", "messages must be an array of messages.");
         }
         return messages;
     }
 
-    private ChatMessage message(ObjectNode object, String at) {
+    private ChatMessage readMessage(ObjectNode object, String path) {
         JsonFields fields = new JsonFields(object);
-        String role = role(object, at);
+        String role = role(object, path);
         ChatMessage.Builder message = ChatMessage.newBuilder().setRole(role);
         if (fields.has("audio")) {
-            repairs.refuseIfLatest(at + ".audio", "is not supported; leave it out.");
+            repairs.refuseIfLatest(path + ".audio", "is not supported; leave it out.");
         }
-        List<ChatCall> calls = calls(fields, at);
+        List<ChatCall> calls = readToolCalls(fields, path);
         if (role.equals(ASSISTANT)) {
-            message.addAllCalls(calls).setThought(reasoning(fields, at));
+            message.addAllCalls(calls).setThought(reasoning(fields, path));
         } else if (!object.path("tool_calls").isEmpty() || fields.has("function_call")) {
-            repairs.refuseIfLatest(at + ".tool_calls", "is for the assistant's messages.");
+            repairs.refuseIfLatest(path + ".tool_calls", "is for the assistant's messages.");
         }
         if (role.equals(TOOL)) {
             message.setCallId(object.path("tool_call_id").asString(""));
         }
         // Typed clients leave out the empty content of a tool or of the assistant.
         if (fields.has("content") || !(role.equals(TOOL) || role.equals(ASSISTANT))) {
-            message.setContent(content(fields.get("content"), at + ".content", role));
+            message.setContent(content(fields.get("content"), path + ".content", role));
         }
         return message.build();
     }
 
     /** The role of a message in any API. A role that no API has becomes the nearest known one. */
-    String role(JsonNode message, String at) {
+    String role(JsonNode message, String path) {
         String given = message.path("role").asString("");
         String role =
                 switch (given.toLowerCase(Locale.ROOT)) {
@@ -96,50 +98,50 @@ final class ChatReader {
                     default -> "user";
                 };
         if (!given.equals(role) && !given.equals("developer") && !given.equals("function")) {
-            repairs.refuseIfLatest(at + ".role", "must be system, user, assistant or tool.");
+            repairs.refuseIfLatest(path + ".role", "must be system, user, assistant or tool.");
         }
         return role;
     }
 
-    /** Services call it by one of two names; some put more than text into the second. */
-    private String reasoning(JsonFields fields, String at) {
+    /** Providers use one of two field names, and some put structured data into the second. */
+    private String reasoning(JsonFields fields, String path) {
         JsonNode content = fields.get("reasoning_content");
         if (content != null && !content.isString()) {
-            repairs.refuseIfLatest(at + ".reasoning_content", "must be a string.");
+            repairs.refuseIfLatest(path + ".reasoning_content", "must be a string.");
         }
         JsonNode reasoning = content != null ? content : fields.get("reasoning");
         return reasoning != null && reasoning.isString() ? reasoning.stringValue() : "";
     }
 
-    private List<ChatCall> calls(JsonFields message, String at) {
+    private List<ChatCall> readToolCalls(JsonFields message, String path) {
         List<ChatCall> calls = new ArrayList<>();
         if (message.get("function_call") instanceof ObjectNode legacy) {
-            calls.add(call("", legacy, arguments(legacy.path("arguments"))));
+            calls.add(toolCall("", legacy, arguments(legacy.path("arguments"))));
         }
         JsonNode given = message.object().path("tool_calls");
         if (!given.isArray() && !given.isEmpty()) {
-            repairs.refuseIfLatest(at + ".tool_calls", "must be an array of calls.");
+            repairs.refuseIfLatest(path + ".tool_calls", "must be an array of calls.");
         }
         for (int i = 0; given.isArray() && i < given.size(); i++) {
             String id = given.get(i).path("id").asString("");
             if (given.get(i).get("custom") instanceof ObjectNode custom) {
                 calls.add(
-                        call(
+                        toolCall(
                                 id,
                                 custom,
-                                Json.written(Json.object().set("input", custom.get("input")))));
+                                Json.write(Json.object().set("input", custom.get("input")))));
             } else if (given.get(i).get("function") instanceof ObjectNode function) {
-                calls.add(call(id, function, arguments(function.path("arguments"))));
+                calls.add(toolCall(id, function, arguments(function.path("arguments"))));
             } else if (message.object().path("role").asString("").equals(ASSISTANT)) {
                 repairs.refuseIfLatest(
-                        at + ".tool_calls[" + i + "]",
+                        path + ".tool_calls[" + i + "]",
                         "must be a call of a function, with id and type.");
             }
         }
         return calls;
     }
 
-    private static ChatCall call(String id, ObjectNode function, String arguments) {
+    private static ChatCall toolCall(String id, ObjectNode function, String arguments) {
         return ChatCall.newBuilder()
                 .setId(id.isBlank() ? "" : id)
                 .setName(function.path("name").asString(""))
@@ -149,39 +151,39 @@ final class ChatReader {
 
     /** Accepts JSON text or a JSON value. The head wraps anything but an object in one. */
     private String arguments(JsonNode given) {
-        String text = given.isContainer() ? Json.written(given) : given.asString("");
+        String text = given.isContainer() ? Json.write(given) : given.asString("");
         if (text.isBlank()) {
             return "{}";
         }
         if (!given.isObject() && !Json.isObject(text)) {
-            repairs.repaired();
+            repairs.markRepaired();
         }
         return text;
     }
 
-    /** A text, or parts that are text; anything else is refused. */
-    static String content(@Nullable JsonNode node, String at) {
-        return new ChatReader(new HistoryRepairs()).content(node, at, "user");
+    /** Reads a string or an array of text parts, and rejects anything else. */
+    static String content(@Nullable JsonNode node, String path) {
+        return new ChatReader(new HistoryRepairs()).content(node, path, "user");
     }
 
     /**
      * The text of a message's content in any API. Refuses only the latest user or system message.
      */
-    String content(@Nullable JsonNode node, String at, String role) {
+    String content(@Nullable JsonNode node, String path, String role) {
         if (node == null || node.isNull() || node.isMissingNode()) {
-            fault(role, at, "is missing; give the message's text.");
+            rejectOrRepair(role, path, "is missing; give the message's text.");
             return "";
         }
         if (node.isString()) {
             return node.stringValue();
         }
         if (!node.isArray()) {
-            fault(role, at, "must be a string or an array of text parts.");
+            rejectOrRepair(role, path, "must be a string or an array of text parts.");
         }
         List<String> texts = new ArrayList<>();
         JsonNode parts = node.isArray() ? node : Json.array().add(node);
         for (int i = 0; i < parts.size(); i++) {
-            String text = part(parts.get(i), at + "[" + i + "]", role);
+            String text = readPart(parts.get(i), path + "[" + i + "]", role);
             if (text != null) {
                 texts.add(text);
             }
@@ -189,18 +191,18 @@ final class ChatReader {
         return String.join("\n", texts);
     }
 
-    private @Nullable String part(JsonNode node, String at, String role) {
+    private @Nullable String readPart(JsonNode node, String path, String role) {
         if (!(node instanceof ObjectNode object) || !object.has("type")) {
-            fault(
+            rejectOrRepair(
                     role,
-                    node.isObject() ? at + ".type" : at,
+                    node.isObject() ? path + ".type" : path,
                     "must be a part such as {\"type\":\"text\"}.");
             JsonNode text = node.has("text") ? node.get("text") : node;
-            return text.isContainer() ? Json.written(text) : text.asString("");
+            return text.isContainer() ? Json.write(text) : text.asString("");
         }
         String type = object.path("type").asString("");
         boolean assistant = role.equals(ASSISTANT);
-        if (assistant && THOUGHTS.contains(type)) {
+        if (assistant && REASONING_PART_TYPES.contains(type)) {
             return null;
         }
         String file = FilePart.TYPES.contains(type) ? FilePart.text(object) : null;
@@ -208,24 +210,27 @@ final class ChatReader {
             return file;
         }
         String field = assistant && type.equals("refusal") ? type : "text";
-        if (!TEXTS.contains(type) && field.equals("text")) {
-            fault(
+        if (!TEXT_PART_TYPES.contains(type) && field.equals("text")) {
+            rejectOrRepair(
                     role,
-                    at + ".type",
+                    path + ".type",
                     "must be text, or a file of text; the models here read nothing else.");
-            return NO_TEXT;
+            return NON_TEXT_PLACEHOLDER;
         }
         JsonNode text = object.path(field);
         if (!text.isString()) {
-            fault(role, at + "." + field, "must be a string.");
+            rejectOrRepair(role, path + "." + field, "must be a string.");
         }
-        return text.isContainer() ? Json.written(text) : text.asString("");
+        return text.isContainer() ? Json.write(text) : text.asString("");
     }
 
-    /** What a tool or a model produced is not the user's to correct, even in the latest turn. */
-    private void fault(String role, String field, String problem) {
+    /**
+     * Tool and model output is repaired even in the latest turn, because the user cannot correct
+     * it.
+     */
+    private void rejectOrRepair(String role, String field, String problem) {
         if (role.equals(TOOL) || role.equals(ASSISTANT)) {
-            repairs.repaired();
+            repairs.markRepaired();
         } else {
             repairs.refuseIfLatest(field, problem);
         }

@@ -7,7 +7,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** The group of coordinators as JSON objects and lists. */
+/** Converts the coordinators' Raft group to maps and lists for JSON output. */
 public final class ClusterFields {
     private ClusterFields() {}
 
@@ -21,13 +21,13 @@ public final class ClusterFields {
         fields.put("feature_level", group.getLevel());
         List<Map<String, Object>> members = new ArrayList<>();
         for (GroupMember member : group.getMembersList()) {
-            Map<String, Object> one = new LinkedHashMap<>();
-            one.put("id", member.getId());
-            one.put("raft", member.getRaft());
-            one.put("gateway", member.getGateway());
-            one.put("commit_index", member.getCommitIndex());
-            one.put("knows_level", member.getKnowsLevel());
-            members.add(one);
+            Map<String, Object> memberFields = new LinkedHashMap<>();
+            memberFields.put("id", member.getId());
+            memberFields.put("raft", member.getRaft());
+            memberFields.put("gateway", member.getGateway());
+            memberFields.put("commit_index", member.getCommitIndex());
+            memberFields.put("knows_level", member.getKnowsLevel());
+            members.add(memberFields);
         }
         fields.put("members", members);
         return fields;

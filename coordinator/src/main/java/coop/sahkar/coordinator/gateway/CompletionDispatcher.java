@@ -13,185 +13,201 @@ import java.util.function.IntFunction;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
-/** Starts what a request asks for, and lets it be written in the format of its API. */
+/**
+ * Applies rate limits to a request, starts its generations and streams or buffers the response in
+ * the format of its API.
+ */
 final class CompletionDispatcher {
     private final GenerationRunner runner;
-    private final RateLimiter turnstile;
+    private final RateLimiter rateLimiter;
     private final GatewayMetrics metrics;
-    private final boolean tellRoutes;
-    private final VisibilityPolicy onlookers;
+    private final boolean exposeRoutes;
+    private final VisibilityPolicy viewers;
     private final InfillPrompter fillIn;
-    private final ContextTruncator fitting;
+    private final ContextTruncator truncator;
 
     CompletionDispatcher(
             GenerationRunner runner,
-            RateLimiter turnstile,
+            RateLimiter rateLimiter,
             GatewayMetrics metrics,
-            boolean tellRoutes,
-            VisibilityPolicy onlookers) {
+            boolean exposeRoutes,
+            VisibilityPolicy viewers) {
         this.runner = runner;
-        this.turnstile = turnstile;
+        this.rateLimiter = rateLimiter;
         this.metrics = metrics;
-        this.tellRoutes = tellRoutes;
-        this.onlookers = onlookers;
+        this.exposeRoutes = exposeRoutes;
+        this.viewers = viewers;
         this.fillIn = new InfillPrompter(new TokenizerClient(runner));
-        this.fitting = new ContextTruncator(runner);
+        this.truncator = new ContextTruncator(runner);
     }
 
     GenerationRunner runner() {
         return runner;
     }
 
-    /** What a caller calls the machines that answer, by their ids; null if they are not told. */
-    @Nullable UnaryOperator<String> machineNames(Caller caller) {
-        PageVisibility sight = onlookers.sight(caller);
-        return tellRoutes ? id -> onlookers.names().seen(id, sight) : null;
+    /** Maps worker ids to the names shown to this caller; null if routes are hidden. */
+    @Nullable UnaryOperator<String> workerNames(Caller caller) {
+        PageVisibility visibility = viewers.visibility(caller);
+        return exposeRoutes ? id -> viewers.names().displayName(id, visibility) : null;
     }
 
-    RateLimiter turnstile() {
-        return turnstile;
+    RateLimiter rateLimiter() {
+        return rateLimiter;
     }
 
     /**
      * Starts a request.
      *
-     * @param caller whose it is, whose limits count, and whom it takes its turn for
+     * @param caller the account used for rate limits and fair queuing
      */
-    HttpResponse start(OpenAiRequest asked, ApiFormat format, Caller caller) {
-        String model = runner.models().id(asked.generate().getModel()).orElse("");
-        OpenAiRequest named = asked.of(model);
-        FillInMiddle gap = asked.prompts().gap();
-        if (gap != null) {
+    HttpResponse start(OpenAiRequest original, ApiFormat format, Caller caller) {
+        String model = runner.models().resolveId(original.generate().getModel()).orElse("");
+        OpenAiRequest resolved = original.withModel(model);
+        FillInMiddle fillInMiddle = original.prompts().fillInMiddle();
+        if (fillInMiddle != null) {
             return HttpResponse.of(
-                    fillIn.filled(named, gap)
+                    fillIn.apply(resolved, fillInMiddle)
                             .thenApply(filled -> start(filled, format, caller))
-                            .exceptionally(
-                                    thrown -> format.refused(InvalidRequestException.of(thrown))));
+                            .exceptionally(thrown ->
+                                    format.errorResponse(InvalidRequestException.unwrap(thrown))));
         }
-        OpenAiRequest request = named.fitted(runner.contextLength(model, caller));
-        CompletableFuture<HttpResponse> begun =
-                turnstile
-                        .enter(caller, request)
-                        .thenApply(turn -> turn.headers().on(start(request, format, caller, turn)));
-        return CompletionHeaders.adjusted(told(request.generate(), begun), request.adjusted());
+        OpenAiRequest request = resolved.clampToContext(runner.contextLength(model, caller));
+        CompletableFuture<HttpResponse> pending =
+                rateLimiter
+                        .acquire(caller, request)
+                        .thenApply(decision ->
+                                decision.headers()
+                                        .applyTo(start(request, format, caller, decision)));
+        return CompletionHeaders.withAdjusted(
+                withModelHeaders(request.generate(), pending), request.adjusted());
     }
 
     /** Starts a request, truncated if it does not fit the model's context. */
-    HttpResponse startFitting(OpenAiRequest asked, ApiFormat format, Caller caller) {
+    HttpResponse startTruncating(OpenAiRequest original, ApiFormat format, Caller caller) {
         return HttpResponse.of(
-                fitting.request(asked, caller)
+                truncator
+                        .truncate(original, caller)
                         .thenApply(fitted ->
-                                fitted.equals(asked)
-                                        ? asked
-                                        : fitted.adjusting(List.of(format.historyField())))
+                                fitted.equals(original)
+                                        ? original
+                                        : fitted.withAdjusted(List.of(format.historyField())))
                         .thenApply(request -> start(request, format, caller))
-                        .exceptionally(
-                                thrown -> format.refused(InvalidRequestException.of(thrown))));
+                        .exceptionally(thrown ->
+                                format.errorResponse(InvalidRequestException.unwrap(thrown))));
     }
 
-    /** What was begun, with word of it when its model is going to be withdrawn. */
-    private HttpResponse told(GenerateRequest asked, CompletableFuture<HttpResponse> begun) {
-        HttpResponse response = begun.isDone() ? begun.join() : HttpResponse.of(begun);
-        Optional<String> model = runner.models().id(asked.getModel());
-        HttpResponse named =
+    /**
+     * Adds the model id header, and the {@code Sunset} header if the model is scheduled for
+     * withdrawal.
+     */
+    private HttpResponse withModelHeaders(
+            GenerateRequest original, CompletableFuture<HttpResponse> pending) {
+        HttpResponse response = pending.isDone() ? pending.join() : HttpResponse.of(pending);
+        Optional<String> model = runner.models().resolveId(original.getModel());
+        HttpResponse withModel =
                 model.map(id ->
                                 response.mapHeaders(headers ->
                                         headers.withMutations(
                                                 h -> h.set(CompletionHeaders.MODEL, id))))
                         .orElse(response);
-        return Sunset.on(named, runner.goneAtMillis(model.orElse("")));
+        return Sunset.addHeader(withModel, runner.sunsetAtMillis(model.orElse("")));
     }
 
     private HttpResponse start(
-            OpenAiRequest request, ApiFormat format, Caller caller, RateLimiter.Decision turn) {
-        return switch (turn) {
-            case RateLimiter.Decision.Rejected(Problem problem, var _) -> format.refused(problem);
-            case RateLimiter.Decision.Granted(Permit passage, var _) ->
-                    start(request, format, caller, passage);
+            OpenAiRequest request, ApiFormat format, Caller caller, RateLimiter.Decision decision) {
+        return switch (decision) {
+            case RateLimiter.Decision.Rejected(Problem problem, var _) ->
+                    format.errorResponse(problem);
+            case RateLimiter.Decision.Granted(Permit permit, var _) ->
+                    start(request, format, caller, permit);
         };
     }
 
     private HttpResponse start(
-            OpenAiRequest request, ApiFormat format, Caller caller, Permit passage) {
+            OpenAiRequest request, ApiFormat format, Caller caller, Permit permit) {
         CompletionHeaders headers =
-                new CompletionHeaders(machineNames(caller), format.historyField());
+                new CompletionHeaders(workerNames(caller), format.historyField());
         if (request.stream()) {
-            StreamedCompletion answer =
+            StreamedCompletion completion =
                     new StreamedCompletion(
                             format,
                             request.choices(),
-                            format.patience(runner.patience()),
+                            format.timeouts(runner.timeouts()),
                             headers,
                             runner.time());
-            start(request, caller, passage, answer.runs(), answer::choice);
-            return answer.response();
+            start(request, caller, permit, completion.runs(), completion::choiceListener);
+            return completion.response();
         }
-        BufferedCompletion answer = new BufferedCompletion(format, headers);
-        start(request, caller, passage, answer.runs(), _ -> answer.choice());
-        return answer.response();
+        BufferedCompletion completion = new BufferedCompletion(format, headers);
+        start(request, caller, permit, completion.runs(), _ -> completion.addChoiceListener());
+        return completion.response();
     }
 
-    /** All listeners are made before the first run begins. */
+    /** Creates all listeners before the first run starts. */
     private void start(
             OpenAiRequest request,
             Caller caller,
-            Permit passage,
+            Permit permit,
             RunGroup runs,
             IntFunction<GenerationListener> choices) {
         for (int i = 0; i < request.choices(); i++) {
             int choice = i;
-            GenerateRequest one = request.generate(i);
+            GenerateRequest choiceRequest = request.generate(i);
             runs.add(
-                    passage.metered(choices.apply(i)),
-                    reader ->
+                    permit.metered(choices.apply(i)),
+                    listener ->
                             runner.start(
-                                    one,
+                                    choiceRequest,
                                     caller,
                                     null,
-                                    request.hearing(choice, metrics.measured(one, reader))));
+                                    request.wrapListener(
+                                            choice, metrics.measured(choiceRequest, listener))));
         }
         runs.start();
     }
 
     /**
-     * Finds numbers for texts; together they are one request of their caller's.
+     * Computes embeddings or rerank scores. All inputs count as one request against the rate
+     * limits.
      *
-     * @param written the response to what comes out
-     * @param refused the response to what went wrong
+     * @param formatResult builds the response for the result
+     * @param formatError builds the response for an error
      */
-    HttpResponse numbers(
+    HttpResponse startEmbeddings(
             List<GenerateRequest> texts,
-            EmbeddingBatch.Extractor reading,
+            EmbeddingBatch.Extractor extractor,
             Caller caller,
-            Function<EmbeddingBatch.Result, HttpResponse> written,
-            Function<Problem, HttpResponse> refused) {
-        CompletableFuture<HttpResponse> begun =
-                turnstile
-                        .texts(caller, texts)
-                        .thenApply(turn -> {
+            Function<EmbeddingBatch.Result, HttpResponse> formatResult,
+            Function<Problem, HttpResponse> formatError) {
+        CompletableFuture<HttpResponse> pending =
+                rateLimiter
+                        .acquireForInputs(caller, texts)
+                        .thenApply(decision -> {
                             HttpResponse response =
-                                    switch (turn) {
+                                    switch (decision) {
                                         case RateLimiter.Decision.Rejected(
                                                         Problem problem,
                                                         var _) ->
-                                                refused.apply(problem);
-                                        case RateLimiter.Decision.Granted(Permit passage, var _) ->
+                                                formatError.apply(problem);
+                                        case RateLimiter.Decision.Granted(Permit permit, var _) ->
                                                 new EmbeddingBatch(
                                                                 texts,
-                                                                reading,
-                                                                (text, reader) ->
-                                                                        one(text, caller, reader),
-                                                                written,
-                                                                refused,
-                                                                passage::used)
-                                                        .begin();
+                                                                extractor,
+                                                                (text, listener) ->
+                                                                        startInput(
+                                                                                text, caller,
+                                                                                listener),
+                                                                formatResult,
+                                                                formatError,
+                                                                permit::settleTokens)
+                                                        .start();
                                     };
-                            return turn.headers().on(response);
+                            return decision.headers().applyTo(response);
                         });
-        return told(texts.getFirst(), begun);
+        return withModelHeaders(texts.getFirst(), pending);
     }
 
-    private void one(GenerateRequest text, Caller caller, GenerationListener reader) {
-        runner.start(text, caller, null, metrics.measured(text, reader));
+    private void startInput(GenerateRequest text, Caller caller, GenerationListener listener) {
+        runner.start(text, caller, null, metrics.measured(text, listener));
     }
 }

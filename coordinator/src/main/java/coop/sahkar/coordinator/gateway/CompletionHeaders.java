@@ -15,92 +15,96 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Headers that say which way an answer came and how fast, unless the operator has that off. In an
- * answer of several choices the first route known is told, and the speed of the last choice.
- * Guarded by the answer that owns it.
+ * Response headers that report a completion's route and latency, unless the operator has disabled
+ * them. With several choices, they report the first known route and the last choice's latency.
+ * Guarded by the response that owns this object.
  */
 final class CompletionHeaders {
-    /** Worker and blocks of each stage, head first. */
+    /** The worker and layers of each stage, head first. */
     static final String ROUTE = "x-sahkar-route";
 
-    /** From the request's start at the head to its first token, in milliseconds. */
+    /** Time to first token, measured at the head, in milliseconds. */
     static final String FIRST_TOKEN = "x-sahkar-first-token-ms";
 
-    /** From the first to the last token, in milliseconds. */
+    /** Time from the first to the last token, in milliseconds. */
     static final String DECODE = "x-sahkar-decode-ms";
 
-    /** Parameters of the request that have less effect than asked for, or none. */
+    /** Request parameters that were ignored or only partly honored. */
     static final String ADJUSTED = "x-sahkar-adjusted";
 
-    /** Id of the model that answers, whatever the caller called it. */
+    /** The id of the serving model, whichever name or alias the caller used. */
     static final String MODEL = "x-sahkar-model";
 
-    private static final Pattern NOT_PLAIN = Pattern.compile("[^A-Za-z0-9._:-]");
+    private static final Pattern UNSAFE_CHARS = Pattern.compile("[^A-Za-z0-9._:-]");
 
-    private final @Nullable UnaryOperator<String> names;
+    private final @Nullable UnaryOperator<String> workerNames;
     private final String historyField;
     private @Nullable String route;
     private boolean historyRewritten;
 
     /**
-     * @param names what the caller calls a machine, by its id; null if nothing is told
+     * Creates the headers of one response.
+     *
+     * @param workerNames maps a worker id to the name shown to the caller; null if routes are
+     *     hidden
      * @param historyField the request field that holds the conversation
      */
-    CompletionHeaders(@Nullable UnaryOperator<String> names, String historyField) {
+    CompletionHeaders(@Nullable UnaryOperator<String> workerNames, String historyField) {
         this.historyField = historyField;
-        this.names = names;
+        this.workerNames = workerNames;
     }
 
-    /** A response that says which of the request's parameters have less effect, or none. */
-    static HttpResponse adjusted(HttpResponse response, List<String> names) {
-        return names.isEmpty()
+    /** Adds the {@link #ADJUSTED} header for the given parameters, if there are any. */
+    static HttpResponse withAdjusted(HttpResponse response, List<String> parameters) {
+        return parameters.isEmpty()
                 ? response
                 : response.mapHeaders(
-                        headers -> headers.withMutations(all -> addAdjusted(all, names)));
+                        headers -> headers.withMutations(all -> addAdjusted(all, parameters)));
     }
 
-    private static void addAdjusted(HttpHeadersBuilder headers, List<String> names) {
-        Set<String> all = new LinkedHashSet<>(names);
+    private static void addAdjusted(HttpHeadersBuilder headers, List<String> parameters) {
+        Set<String> all = new LinkedHashSet<>(parameters);
         all.addAll(headers.getAll(ADJUSTED));
         headers.set(ADJUSTED, String.join(", ", all));
     }
 
-    void started(Started started) {
+    void onStarted(Started started) {
         historyRewritten |= started.getHistoryRewritten();
-        UnaryOperator<String> called = names;
-        if (route == null && called != null) {
+        UnaryOperator<String> displayName = workerNames;
+        if (route == null && displayName != null) {
             route =
                     started.getRouteList().stream()
-                            .map(stage -> stage(stage, called))
+                            .map(stage -> formatStage(stage, displayName))
                             .collect(Collectors.joining(", "));
         }
     }
 
-    private static String stage(RouteStageMessage stage, UnaryOperator<String> called) {
-        // From another machine: no line may be smuggled into a header.
-        String worker = NOT_PLAIN.matcher(called.apply(stage.getWorkerId())).replaceAll("_");
+    private static String formatStage(RouteStageMessage stage, UnaryOperator<String> displayName) {
+        // The name comes from another machine, so sanitize it to prevent header injection.
+        String worker =
+                UNSAFE_CHARS.matcher(displayName.apply(stage.getWorkerId())).replaceAll("_");
         return "%s;blocks=%d-%d"
                 .formatted(worker, stage.getSpan().getFirst(), stage.getSpan().getEnd() - 1);
     }
 
-    /** Adds what is known when an answer begins. */
+    /** Adds the headers that are known when the completion starts. */
     void addTo(ResponseHeadersBuilder headers) {
         if (historyRewritten) {
             headers.set(ADJUSTED, historyField);
         }
-        String known = route;
-        if (known != null
-                && !known.isEmpty()
-                && known.length() <= GatewayLimits.MAX_ROUTE_HEADER_CHARS) {
-            headers.set(ROUTE, known);
+        String knownRoute = route;
+        if (knownRoute != null
+                && !knownRoute.isEmpty()
+                && knownRoute.length() <= GatewayLimits.MAX_ROUTE_HEADER_CHARS) {
+            headers.set(ROUTE, knownRoute);
         }
     }
 
-    /** Adds what is known when it is complete. */
-    void finished(ResponseHeadersBuilder headers, Finished end) {
-        if (names != null) {
-            headers.setLong(FIRST_TOKEN, end.getFirstTokenMicros() / 1_000);
-            headers.setLong(DECODE, end.getDecodeMicros() / 1_000);
+    /** Adds the latency headers of a finished completion. */
+    void addTimings(ResponseHeadersBuilder headers, Finished finished) {
+        if (workerNames != null) {
+            headers.setLong(FIRST_TOKEN, finished.getFirstTokenMicros() / 1_000);
+            headers.setLong(DECODE, finished.getDecodeMicros() / 1_000);
         }
     }
 }

@@ -8,42 +8,44 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * OpenAI's JSON for the answer to one request.
+ * Builds OpenAI's JSON for the response to one request, complete or in chunks.
  *
- * @param chat which of the two shapes
- * @param id the answer's id
- * @param createdSeconds Unix time
- * @param model id of the model that answers
- * @param includeUsage whether every chunk of a stream has the key usage
+ * @param chat true for a chat completion, false for a text completion
+ * @param id the completion's id
+ * @param createdSeconds the creation time, as Unix time
+ * @param model the id of the serving model
+ * @param includeUsage whether every chunk of a stream has a {@code usage} key
  */
 record CompletionJson(
         boolean chat, String id, long createdSeconds, String model, boolean includeUsage) {
 
-    /** Where most services tell thoughts. */
-    private static final String THOUGHT = "reasoning_content";
+    /** The field in which most providers return reasoning. */
+    private static final String REASONING_FIELD = "reasoning_content";
 
-    /** Of the model's digest: the same seed gives the same answer as long as it is the same. */
+    /**
+     * Digits of the model's digest in {@code system_fingerprint}. A seed gives the same output
+     * while that is unchanged.
+     */
     private static final int FINGERPRINT_DIGITS = 10;
 
-    /** The same once it is known which model answers. */
-    CompletionJson by(String modelId) {
+    CompletionJson withModel(String modelId) {
         return new CompletionJson(chat, id, createdSeconds, modelId, includeUsage);
     }
 
-    /** A whole answer. */
-    ObjectNode whole(List<ObjectNode> choices, Finished total) {
-        ObjectNode answer = envelope(chat ? "chat.completion" : "text_completion");
-        answer.putArray("choices").addAll(choices);
-        putUsage(answer, total);
-        answer.set("timings", Timings.of(total));
-        return answer;
+    /** Builds a non-streaming response. */
+    ObjectNode response(List<ObjectNode> choices, Finished total) {
+        ObjectNode response = envelope(chat ? "chat.completion" : "text_completion");
+        response.putArray("choices").addAll(choices);
+        putUsage(response, total);
+        response.set("timings", Timings.of(total));
+        return response;
     }
 
-    /** One choice of a whole answer. */
-    ObjectNode wholeChoice(
+    /** Builds one choice of a non-streaming response. */
+    ObjectNode responseChoice(
             int index,
-            CalledFunctions answer,
-            String thought,
+            CalledFunctions output,
+            String reasoning,
             Finished finished,
             @Nullable ObjectNode logprobs) {
         ObjectNode choice = Json.object();
@@ -51,25 +53,25 @@ record CompletionJson(
         if (chat) {
             ObjectNode message = choice.putObject("message");
             message.put("role", "assistant");
-            boolean silent = answer.count() > 0 && answer.text().isBlank();
-            message.put("content", silent ? null : answer.text());
+            boolean onlyToolCalls = output.count() > 0 && output.text().isBlank();
+            message.put("content", onlyToolCalls ? null : output.text());
             message.putNull("refusal");
-            if (!thought.isEmpty()) {
-                message.put(THOUGHT, thought);
+            if (!reasoning.isEmpty()) {
+                message.put(REASONING_FIELD, reasoning);
             }
-            for (int i = 0; i < answer.count(); i++) {
+            for (int i = 0; i < output.count(); i++) {
                 message.withArray("/tool_calls")
-                        .add(call(index, i, answer.name(i), answer.arguments(i)));
+                        .add(toolCall(index, i, output.name(i), output.arguments(i)));
             }
         } else {
-            choice.put("text", answer.text());
+            choice.put("text", output.text());
         }
         choice.set("logprobs", logprobs);
-        choice.put("finish_reason", reason(finished, answer.count() > 0));
+        choice.put("finish_reason", finishReason(finished, output.count() > 0));
         return choice;
     }
 
-    /** The first chunk of a chat's stream: who speaks. */
+    /** Builds the first chunk of a chat stream, which carries the role. */
     ObjectNode roleChunk(int index) {
         ObjectNode chunk = chunk(index, null);
         ObjectNode delta = (ObjectNode) chunk.get("choices").get(0).get("delta");
@@ -78,12 +80,11 @@ record CompletionJson(
         return chunk;
     }
 
-    /** A chunk that only tells how much of the prompt is read. */
+    /** Builds a chunk that carries only prefill progress. */
     ObjectNode progressChunk(ObjectNode progress) {
-        return chunk(0, null).set(PromptProgress.NAME, progress);
+        return chunk(0, null).set(PromptProgress.FIELD, progress);
     }
 
-    /** A chunk with text. */
     ObjectNode textChunk(int index, String text, @Nullable ObjectNode logprobs) {
         ObjectNode chunk = chunk(index, null);
         ObjectNode choice = (ObjectNode) chunk.get("choices").get(0);
@@ -96,56 +97,57 @@ record CompletionJson(
         return chunk;
     }
 
-    /** A chunk with thoughts. */
-    ObjectNode thoughtChunk(int index, String more) {
+    ObjectNode reasoningChunk(int index, String fragment) {
         ObjectNode chunk = chunk(index, null);
-        ((ObjectNode) chunk.at("/choices/0/delta")).put(THOUGHT, more);
+        ((ObjectNode) chunk.at("/choices/0/delta")).put(REASONING_FIELD, fragment);
         return chunk;
     }
 
-    /** A chunk that begins a call. */
-    ObjectNode callChunk(int index, int number, String name) {
-        ObjectNode call = call(index, number, name, "");
-        return callChunk(index, Json.object().put("index", number).setAll(call));
+    /** Builds the chunk that starts a tool call. */
+    ObjectNode toolCallChunk(int index, int callIndex, String name) {
+        ObjectNode call = toolCall(index, callIndex, name, "");
+        return toolCallChunk(index, Json.object().put("index", callIndex).setAll(call));
     }
 
-    /** A chunk with more of a call's arguments. */
-    ObjectNode argumentsChunk(int index, int number, String more) {
-        ObjectNode call = Json.object().put("index", number);
-        call.putObject("function").put("arguments", more);
-        return callChunk(index, call);
+    /** Builds a chunk that continues a tool call's arguments. */
+    ObjectNode argumentsChunk(int index, int callIndex, String fragment) {
+        ObjectNode call = Json.object().put("index", callIndex);
+        call.putObject("function").put("arguments", fragment);
+        return toolCallChunk(index, call);
     }
 
-    private ObjectNode callChunk(int index, ObjectNode call) {
+    private ObjectNode toolCallChunk(int index, ObjectNode call) {
         ObjectNode chunk = chunk(index, null);
         ((ObjectNode) chunk.at("/choices/0/delta")).putArray("tool_calls").add(call);
         return chunk;
     }
 
-    private ObjectNode call(int index, int number, String name, String arguments) {
+    private ObjectNode toolCall(int index, int callIndex, String name, String arguments) {
         ObjectNode call = Json.object();
-        call.put("id", "call_%s_%d_%d".formatted(id.substring(id.indexOf('-') + 1), index, number));
+        call.put(
+                "id",
+                "call_%s_%d_%d".formatted(id.substring(id.indexOf('-') + 1), index, callIndex));
         call.put("type", "function");
         call.putObject("function").put("name", name).put("arguments", arguments);
         return call;
     }
 
-    /** The last chunk of the answer proper. */
-    ObjectNode finishChunk(int index, Finished finished, boolean called) {
-        ObjectNode chunk = chunk(index, reason(finished, called));
+    /** Builds a choice's last chunk, with its finish reason. */
+    ObjectNode finishChunk(int index, Finished finished, boolean hasToolCalls) {
+        ObjectNode chunk = chunk(index, finishReason(finished, hasToolCalls));
         return chunk.set("timings", Timings.of(finished));
     }
 
-    /** The token counts, after the last chunk. */
+    /** Builds the usage chunk that follows all choices. */
     ObjectNode usageChunk(Finished finished) {
-        ObjectNode chunk = envelope(chunkObject());
+        ObjectNode chunk = envelope(chunkObjectType());
         chunk.putArray("choices");
         putUsage(chunk, finished);
         return chunk.set("timings", Timings.of(finished));
     }
 
-    private ObjectNode chunk(int index, @Nullable String reason) {
-        ObjectNode chunk = envelope(chunkObject());
+    private ObjectNode chunk(int index, @Nullable String finishReason) {
+        ObjectNode chunk = envelope(chunkObjectType());
         ObjectNode choice = chunk.putArray("choices").addObject();
         choice.put("index", index);
         if (chat) {
@@ -154,14 +156,14 @@ record CompletionJson(
             choice.put("text", "");
         }
         choice.putNull("logprobs");
-        choice.put("finish_reason", reason);
+        choice.put("finish_reason", finishReason);
         if (includeUsage) {
             chunk.putNull("usage");
         }
         return chunk;
     }
 
-    private String chunkObject() {
+    private String chunkObjectType() {
         return chat ? "chat.completion.chunk" : "text_completion";
     }
 
@@ -171,9 +173,9 @@ record CompletionJson(
         node.put("object", object);
         node.put("created", createdSeconds);
         node.put("model", model);
-        int digest = model.indexOf('@') + 1;
-        int end = Math.min(model.length(), digest + FINGERPRINT_DIGITS);
-        node.put("system_fingerprint", "fp_" + model.substring(digest, end));
+        int digestStart = model.indexOf('@') + 1;
+        int end = Math.min(model.length(), digestStart + FINGERPRINT_DIGITS);
+        node.put("system_fingerprint", "fp_" + model.substring(digestStart, end));
         return node;
     }
 
@@ -184,17 +186,17 @@ record CompletionJson(
         usage.put("total_tokens", finished.getPromptTokens() + finished.getCompletionTokens());
         usage.putObject("prompt_tokens_details").put("cached_tokens", finished.getReusedTokens());
         if (finished.getDrafts() > 0) {
-            int wrong = finished.getDrafts() - finished.getDraftsRight();
+            int rejected = finished.getDrafts() - finished.getDraftsRight();
             usage.putObject("completion_tokens_details")
                     .put("accepted_prediction_tokens", finished.getDraftsRight())
-                    .put("rejected_prediction_tokens", Math.max(0, wrong));
+                    .put("rejected_prediction_tokens", Math.max(0, rejected));
         }
     }
 
-    private static String reason(Finished finished, boolean called) {
+    private static String finishReason(Finished finished, boolean hasToolCalls) {
         if (finished.getReason() == FinishReason.FINISH_REASON_LENGTH) {
             return "length";
         }
-        return called ? "tool_calls" : "stop";
+        return hasToolCalls ? "tool_calls" : "stop";
     }
 }

@@ -15,125 +15,146 @@ import org.jspecify.annotations.Nullable;
 /** {@code POST /v1/chat/completions} and {@code POST /v1/completions}. */
 final class CompletionService extends JsonService {
     private final RandomGenerator random = new SecureRandom();
-    private final CompletionDispatcher answering;
-    private final ResumableStreamRegistry shelf;
-    private final ResumeTokens marks;
+    private final CompletionDispatcher dispatcher;
+    private final ResumableStreamRegistry streams;
+    private final ResumeTokens resumeTokens;
     private final boolean chat;
-    private final EchoResolver echoes;
+    private final EchoResolver echoResolver;
 
-    CompletionService(CompletionDispatcher answering, ResumableStreamRegistry shelf, boolean chat) {
-        this.shelf = shelf;
-        this.marks = new ResumeTokens(answering.runner(), answering.runner().time()::unixMillis);
-        this.answering = answering;
+    CompletionService(
+            CompletionDispatcher dispatcher, ResumableStreamRegistry streams, boolean chat) {
+        this.streams = streams;
+        this.resumeTokens =
+                new ResumeTokens(dispatcher.runner(), dispatcher.runner().time()::unixMillis);
+        this.dispatcher = dispatcher;
         this.chat = chat;
-        GenerationRunner runner = answering.runner();
-        this.echoes = new EchoResolver(new TokenizerClient(runner), runner::defaultAnswerTokens);
+        GenerationRunner runner = dispatcher.runner();
+        this.echoResolver = new EchoResolver(new TokenizerClient(runner), runner::defaultMaxTokens);
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
-            return answered(context, whole);
-        } catch (InvalidRequestException refused) {
-            return OpenAiErrors.response(refused.problem());
+            return startOrResume(context, httpRequest);
+        } catch (InvalidRequestException invalid) {
+            return OpenAiErrors.response(invalid.problem());
         }
     }
 
-    private HttpResponse answered(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    private HttpResponse startOrResume(
+            ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         Caller caller = Callers.of(context);
-        ResumeTokens.RawRequest asked =
-                new ResumeTokens.RawRequest(caller.account(), chat, whole.content().array());
-        String seen = whole.headers().get(ResumableStreamRegistry.LAST_EVENT);
-        if (seen != null && !seen.isEmpty()) {
-            HttpResponse here = shelf.resume(seen);
-            return here == null ? elsewhere(context, caller, asked, seen) : here;
+        ResumeTokens.RawRequest rawRequest =
+                new ResumeTokens.RawRequest(caller.account(), chat, httpRequest.content().array());
+        String lastEventId =
+                httpRequest.headers().get(ResumableStreamRegistry.LAST_EVENT_ID_HEADER);
+        if (lastEventId != null && !lastEventId.isEmpty()) {
+            HttpResponse resumed = streams.resume(lastEventId);
+            return resumed == null
+                    ? resumeFromToken(context, caller, rawRequest, lastEventId)
+                    : resumed;
         }
         long seed = random.nextLong(1, Long.MAX_VALUE);
-        StreamMark names =
+        StreamMark identity =
                 StreamMark.newBuilder()
                         .setSeed(seed)
                         .setAnswer(random.nextLong())
-                        .setCreatedSeconds(answering.runner().time().unixMillis() / 1_000)
+                        .setCreatedSeconds(dispatcher.runner().time().unixMillis() / 1_000)
                         .build();
-        boolean wanted = "true".equals(whole.headers().get(ResumableStreamRegistry.ASK));
-        ProgressEvents news =
-                "true".equals(whole.headers().get(ProgressEvents.ASK))
+        boolean resumable =
+                "true".equals(httpRequest.headers().get(ResumableStreamRegistry.REQUEST_HEADER));
+        ProgressEvents progressEvents =
+                "true".equals(httpRequest.headers().get(ProgressEvents.REQUEST_HEADER))
                         ? new ProgressEvents(
-                                answering.runner().admission(), answering.machineNames(caller))
+                                dispatcher.runner().admission(), dispatcher.workerNames(caller))
                         : null;
-        OpenAiRequest request = read(context, asked.body(), seed);
+        OpenAiRequest request = read(context, rawRequest.body(), seed);
         if (request.prompts().echo()) {
             return HttpResponse.of(
-                    echoes.told(request)
-                            .thenApply(told ->
-                                    answering.start(told, format(told, names, null), caller))
+                    echoResolver
+                            .resolve(request)
+                            .thenApply(echoed ->
+                                    dispatcher.start(
+                                            echoed, format(echoed, identity, null), caller))
                             .exceptionally(thrown ->
-                                    OpenAiErrors.response(InvalidRequestException.of(thrown))));
+                                    OpenAiErrors.response(InvalidRequestException.unwrap(thrown))));
         }
-        return wanted && request.stream()
-                ? shelf.keep(answering.start(request, marked(request, asked, names, null), caller))
-                : answering.start(request, format(request, names, news), caller);
+        return resumable && request.stream()
+                ? streams.register(
+                        dispatcher.start(
+                                request,
+                                resumableFormat(request, rawRequest, identity, null),
+                                caller))
+                : dispatcher.start(request, format(request, identity, progressEvents), caller);
     }
 
     private OpenAiRequest read(ServiceRequestContext context, byte[] body, long seed) {
-        return OpenAiRequest.checked(
-                answering.runner().models().asked(body), chat, RequestIds.of(context), seed);
+        return OpenAiRequest.validated(
+                dispatcher.runner().models().parseWithDefaultModel(body),
+                chat,
+                RequestIds.of(context),
+                seed);
     }
 
-    /** What a request would have generated, to have its tokens counted. */
-    GenerateRequest counted(ServiceRequestContext context, AggregatedHttpRequest whole) {
-        return read(context, whole.content().array(), 1).generate();
+    /** Returns the generation request whose prompt tokens are to be counted. */
+    GenerateRequest requestToCount(
+            ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+        return read(context, httpRequest.content().array(), 1).generate();
     }
 
-    /** Goes on with a stream that another coordinator began. */
-    private HttpResponse elsewhere(
+    /** Resumes a stream that another coordinator started. */
+    private HttpResponse resumeFromToken(
             ServiceRequestContext context,
             Caller caller,
-            ResumeTokens.RawRequest asked,
-            String seen) {
-        ResumeTokens.ResumeState found = ResumableStreamRegistry.elsewhere(seen, marks, asked);
-        if (found == null) {
-            return ResumableStreamRegistry.gone();
+            ResumeTokens.RawRequest rawRequest,
+            String lastEventId) {
+        ResumeTokens.ResumeState state =
+                ResumableStreamRegistry.decodeResumeState(lastEventId, resumeTokens, rawRequest);
+        if (state == null) {
+            return ResumableStreamRegistry.notFound();
         }
-        StreamMark names = found.mark();
-        OpenAiRequest request = read(context, asked.body(), names.getSeed());
-        return shelf.keep(
-                answering.start(
-                        request.goingOn(found.resume()),
-                        marked(request, asked, names, found.place()),
+        StreamMark identity = state.token();
+        OpenAiRequest request = read(context, rawRequest.body(), identity.getSeed());
+        return streams.register(
+                dispatcher.start(
+                        request.withResume(state.resume()),
+                        resumableFormat(request, rawRequest, identity, state.position()),
                         caller));
     }
 
-    /** Tells with each event how to go on elsewhere, where that can be. */
-    private ApiFormat marked(
+    /** Returns a format that adds resume tokens to event ids, if the request supports that. */
+    private ApiFormat resumableFormat(
             OpenAiRequest request,
-            ResumeTokens.RawRequest asked,
-            StreamMark names,
-            @Nullable StreamPlace seen) {
-        ApiFormat format = format(request, names, null);
-        boolean one = request.choices() == 1 && !request.progress();
-        return one && request.generate().getSampling().getChances() == 0
+            ResumeTokens.RawRequest rawRequest,
+            StreamMark identity,
+            @Nullable StreamPlace position) {
+        ApiFormat format = format(request, identity, null);
+        boolean singleChoice = request.choices() == 1 && !request.progress();
+        return singleChoice && request.generate().getSampling().getChances() == 0
                 ? new ResumableFormat(
-                        format, point -> marks.of(asked, names, point), marks::now, seen)
+                        format,
+                        point -> resumeTokens.encode(rawRequest, identity, point),
+                        resumeTokens::now,
+                        position)
                 : format;
     }
 
     private OpenAiFormat format(
-            OpenAiRequest request, StreamMark names, @Nullable ProgressEvents news) {
-        CompletionJson shape =
+            OpenAiRequest request, StreamMark identity, @Nullable ProgressEvents progressEvents) {
+        CompletionJson json =
                 new CompletionJson(
                         chat,
                         (chat ? "chatcmpl-" : "cmpl-")
-                                + HexFormat.of().toHexDigits(names.getAnswer()),
-                        names.getCreatedSeconds(),
+                                + HexFormat.of().toHexDigits(identity.getAnswer()),
+                        identity.getCreatedSeconds(),
                         request.generate().getModel(),
                         request.includeUsage());
         return new OpenAiFormat(
-                shape,
+                json,
                 request.choices(),
-                request.calls(),
+                request.callRules(),
                 !request.prompts().others().isEmpty(),
-                news,
-                request.progress() ? new PromptProgress(answering.runner().time()) : null);
+                progressEvents,
+                request.progress() ? new PromptProgress(dispatcher.runner().time()) : null);
     }
 }

@@ -21,7 +21,7 @@ import java.util.concurrent.CompletableFuture;
  */
 final class ContextTruncator {
     /** A truncated prompt leaves one in this many positions for the completion. */
-    private static final int ANSWER_SHARE = 4;
+    private static final int COMPLETION_SHARE = 4;
 
     /** A prompt that fits by its bytes, with this much to spare for a template, is not counted. */
     private static final int MAX_TEMPLATE_TOKENS = 4096;
@@ -35,11 +35,11 @@ final class ContextTruncator {
     private static final int TOO_LONG = Integer.MAX_VALUE;
 
     private final GenerationRunner runner;
-    private final TokenizerClient heads;
+    private final TokenizerClient tokenizer;
 
     ContextTruncator(GenerationRunner runner) {
         this.runner = runner;
-        this.heads = new TokenizerClient(runner);
+        this.tokenizer = new TokenizerClient(runner);
     }
 
     /**
@@ -47,24 +47,25 @@ final class ContextTruncator {
      * probably fits is returned, and any other fails with a {@link InvalidRequestException} that
      * says why.
      */
-    CompletableFuture<OpenAiRequest> request(OpenAiRequest request, Caller caller) {
+    CompletableFuture<OpenAiRequest> truncate(OpenAiRequest request, Caller caller) {
         GenerateRequest generate = request.generate();
-        int context = runner.contextLength(heads.modelId(generate.getModel()), caller);
-        if (context == 0
-                || (request.prompts().gap() == null
-                        && RequestRules.promptBound(generate) + MAX_TEMPLATE_TOKENS < context)) {
+        int contextLength = runner.contextLength(tokenizer.modelId(generate.getModel()), caller);
+        if (contextLength == 0
+                || (request.prompts().fillInMiddle() == null
+                        && RequestRules.maxPromptTokens(generate) + MAX_TEMPLATE_TOKENS
+                                < contextLength)) {
             return completedFuture(request);
         }
         // In a full pool, one that fits by its bytes waits later, where its stream gets
         // keep-alives.
         CompletableFuture<RouteResult> routed =
-                RequestRules.promptBound(generate) < context
-                        ? completedFuture(heads.draw(generate.getModel()))
-                        : heads.awaitRoute(generate.getModel(), caller.account());
-        return routed.thenCompose(route -> new Search(route, request, context).run())
+                RequestRules.maxPromptTokens(generate) < contextLength
+                        ? completedFuture(tokenizer.selectRoute(generate.getModel()))
+                        : tokenizer.awaitRoute(generate.getModel(), caller.account());
+        return routed.thenCompose(route -> new Search(route, request, contextLength).run())
                 .exceptionally(thrown -> {
-                    Problem problem = InvalidRequestException.of(thrown);
-                    if (RequestRules.likelyPrompt(generate) < context) {
+                    Problem problem = InvalidRequestException.unwrap(thrown);
+                    if (RequestRules.estimatePromptTokens(generate) < contextLength) {
                         return request;
                     }
                     throw new InvalidRequestException(problem);
@@ -75,20 +76,21 @@ final class ContextTruncator {
     private final class Search {
         private final RouteResult route;
         private final OpenAiRequest original;
-        private final int context;
+        private final int contextLength;
 
-        Search(RouteResult route, OpenAiRequest original, int context) {
+        Search(RouteResult route, OpenAiRequest original, int contextLength) {
             this.route = route;
             this.original = original;
-            this.context = context;
+            this.contextLength = contextLength;
         }
 
         CompletableFuture<OpenAiRequest> run() {
             return count(original)
                     .thenCompose(tokens ->
-                            tokens < context
+                            tokens < contextLength
                                     ? completedFuture(original)
-                                    : firstSufficient(Truncation.strategies(original, context)));
+                                    : firstSufficient(
+                                            Truncation.strategies(original, contextLength)));
         }
 
         private CompletableFuture<OpenAiRequest> firstSufficient(
@@ -99,15 +101,15 @@ final class ContextTruncator {
             Truncation.Strategy strategy = strategies.getFirst();
             return count(strategy.shortened().apply(strategy.maxLevel()))
                     .thenCompose(shortest ->
-                            shortest < context
+                            shortest < contextLength
                                     ? bisect(strategy, 0, strategy.maxLevel(), target(shortest))
                                     : firstSufficient(strategies.subList(1, strategies.size())));
         }
 
         /** Where the completion cannot have its share, it gets half of what is left. */
         private int target(int shortest) {
-            int usual = context - context / ANSWER_SHARE;
-            return shortest <= usual ? usual : (shortest + context) / 2;
+            int preferred = contextLength - contextLength / COMPLETION_SHARE;
+            return shortest <= preferred ? preferred : (shortest + contextLength) / 2;
         }
 
         /** Level {@code high} is known to meet the target. */
@@ -127,24 +129,28 @@ final class ContextTruncator {
         /** An input beyond the limits of the head or of its template counts as too long. */
         private CompletableFuture<Integer> count(OpenAiRequest request) {
             GenerateRequest generate = request.generate();
-            FillInMiddle gap = request.prompts().gap();
-            TokenizeRequest.Builder question =
+            FillInMiddle fillInMiddle = request.prompts().fillInMiddle();
+            TokenizeRequest.Builder tokenizeRequest =
                     generate.hasChat()
                             ? TokenizeRequest.newBuilder().setChat(generate.getChat())
                             : TokenizeRequest.newBuilder()
                                     .setText(
                                             generate.getPrompt()
-                                                    + (gap == null ? "" : gap.behind()))
+                                                    + (fillInMiddle == null
+                                                            ? ""
+                                                            : fillInMiddle.suffix()))
                                     .setAddSpecial(true)
-                                    .setParseSpecial(gap == null);
-            if (question.build().getSerializedSize() > Limits.MAX_TOKENIZE_BYTES
+                                    .setParseSpecial(fillInMiddle == null);
+            if (tokenizeRequest.build().getSerializedSize() > Limits.MAX_TOKENIZE_BYTES
                     || generate.getChat().getMessagesCount() > Limits.MAX_CHAT_MESSAGES) {
                 return completedFuture(TOO_LONG);
             }
-            return heads.tokenize(route, question)
+            return tokenizer
+                    .tokenize(route, tokenizeRequest)
                     .thenApply(reply -> {
                         if (!reply.hasProblem()) {
-                            return reply.getTokensCount() + (gap == null ? 0 : FILL_IN_TOKENS);
+                            return reply.getTokensCount()
+                                    + (fillInMiddle == null ? 0 : FILL_IN_TOKENS);
                         }
                         Problem problem = Wire.fromWire(reply.getProblem());
                         if (problem.kind() != Problem.Kind.INVALID_REQUEST) {
@@ -155,42 +161,54 @@ final class ContextTruncator {
         }
     }
 
-    /** Texts to embed with one model, each cut at the end to the tokens that fit. */
-    CompletableFuture<List<GenerateRequest>> texts(List<GenerateRequest> texts, Caller caller) {
-        String model = heads.modelId(texts.getFirst().getModel());
-        int context = runner.contextLength(model, caller);
-        if (context == 0 || texts.stream().allMatch(text -> surelyFits(text, context))) {
+    /**
+     * Truncates the end of each embedding input to the model's context. All must use the same
+     * model.
+     */
+    CompletableFuture<List<GenerateRequest>> truncateInputs(
+            List<GenerateRequest> texts, Caller caller) {
+        String model = tokenizer.modelId(texts.getFirst().getModel());
+        int contextLength = runner.contextLength(model, caller);
+        if (contextLength == 0
+                || texts.stream().allMatch(text -> surelyFits(text, contextLength))) {
             return completedFuture(texts);
         }
-        return heads.awaitRoute(model, caller.account())
+        return tokenizer
+                .awaitRoute(model, caller.account())
                 .thenCompose(route ->
-                        TokenizerClient.all(
-                                texts.stream().map(text -> text(route, text, context)).toList()));
+                        TokenizerClient.allOf(
+                                texts.stream()
+                                        .map(text -> truncateInput(route, text, contextLength))
+                                        .toList()));
     }
 
-    private static boolean surelyFits(GenerateRequest text, int context) {
-        return RequestRules.promptBound(text) + 2 <= context;
+    private static boolean surelyFits(GenerateRequest text, int contextLength) {
+        return RequestRules.maxPromptTokens(text) + 2 <= contextLength;
     }
 
-    private CompletableFuture<GenerateRequest> text(
-            RouteResult route, GenerateRequest request, int context) {
-        if (surelyFits(request, context)) {
+    private CompletableFuture<GenerateRequest> truncateInput(
+            RouteResult route, GenerateRequest request, int contextLength) {
+        if (surelyFits(request, contextLength)) {
             return completedFuture(request);
         }
         String start = Truncation.start(request.getPrompt(), MAX_TOKENIZE_CHARS);
-        return heads.tokenize(
-                        route, TokenizeRequest.newBuilder().setText(start).setAddSpecial(true))
+        return tokenizer
+                .tokenize(route, TokenizeRequest.newBuilder().setText(start).setAddSpecial(true))
                 .thenApply(reply ->
-                        cut(request.toBuilder().setPrompt(start).build(), reply, context - 1));
+                        limitTokens(
+                                request.toBuilder().setPrompt(start).build(),
+                                reply,
+                                contextLength - 1));
     }
 
-    private static GenerateRequest cut(GenerateRequest request, TokenizeReply reply, int most) {
-        return reply.hasProblem() || reply.getTokensCount() <= most
+    private static GenerateRequest limitTokens(
+            GenerateRequest request, TokenizeReply reply, int maxTokens) {
+        return reply.hasProblem() || reply.getTokensCount() <= maxTokens
                 ? request
                 : request.toBuilder()
                         .setTokens(
                                 TokenList.newBuilder()
-                                        .addAllTokens(reply.getTokensList().subList(0, most)))
+                                        .addAllTokens(reply.getTokensList().subList(0, maxTokens)))
                         .build();
     }
 }

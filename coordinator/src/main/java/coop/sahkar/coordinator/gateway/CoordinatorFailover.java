@@ -10,77 +10,83 @@ import coop.sahkar.proto.v1.ResumePoint;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How one generation goes on when a coordinator is lost: from another one to here, and from here to
- * another. Used by one thread.
+ * Coordinator failover for one generation: resumes it from another coordinator, and gives the
+ * client what it needs to resume elsewhere. Confined to one thread.
  */
 final class CoordinatorFailover {
     private final GenerationRunner runner;
     private final GenerateRequest request;
-    private final @Nullable Ticket before;
-    private final long askedAtMillis;
+    private final @Nullable Ticket resumedTicket;
+    private final long requestedAtMillis;
     private @Nullable SealedTicket sealed;
 
     CoordinatorFailover(GenerationRunner runner, GenerateRequest request) {
         this.runner = runner;
         this.request = request;
-        this.before =
+        this.resumedTicket =
                 request.hasResume()
-                        ? runner.ticketOf(request.getResume().getPoint().getTicket())
+                        ? runner.verifyTicket(request.getResume().getPoint().getTicket())
                         : null;
-        this.askedAtMillis =
-                before == null
+        this.requestedAtMillis =
+                resumedTicket == null
                         ? runner.time().unixMillis()
                         : request.getResume().getPoint().getAskedAtMillis();
     }
 
-    /** Where it begins: anew, or behind what its reader has. */
-    ResumePlan plan(GatewayTimeouts patience, long nowMillis) {
-        return before == null
-                ? new ResumePlan(patience)
-                : ResumePlan.goingOn(patience, request.getResume(), before, nowMillis);
+    /** Creates the plan: a fresh one, or one that resumes after what the client has received. */
+    ResumePlan createPlan(GatewayTimeouts timeouts, long nowMillis) {
+        return resumedTicket == null
+                ? new ResumePlan(timeouts)
+                : ResumePlan.resuming(timeouts, request.getResume(), resumedTicket, nowMillis);
     }
 
-    /** Unix time of the first request. */
-    long askedAtMillis() {
-        return askedAtMillis;
+    /** The Unix time of the original request. */
+    long requestedAtMillis() {
+        return requestedAtMillis;
     }
 
-    /** Another route for a session that has lost its own. */
-    RouteResult repair(RepairQuery wish) {
-        RouteResult answer = runner.repairs().repair(wish);
-        if (answer instanceof RouteResult.NoRoute(var problem, var _)) {
-            runner.repairLog().noRoute(wish.current().session(), wish.epoch(), problem.message());
+    /** Selects a replacement route for a session, and logs a failure to find one. */
+    RouteResult repair(RepairQuery repairRequest) {
+        RouteResult result = runner.repairs().repair(repairRequest);
+        if (result instanceof RouteResult.NoRoute(var problem, var _)) {
+            runner.repairLog()
+                    .onNoRoute(
+                            repairRequest.current().session(),
+                            repairRequest.epoch(),
+                            problem.message());
         }
-        return answer;
+        return result;
     }
 
-    /** Why there is no route for the session now, in a sentence; empty if there is one. */
-    String waitsFor(@Nullable Ticket newest) {
-        return newest == null ? "" : runner.repairLog().waitsFor(newest.session());
+    /** Returns the reason why the session has no route; empty if it has one. */
+    String waitReason(@Nullable Ticket ticket) {
+        return ticket == null ? "" : runner.repairLog().noRouteReason(ticket.session());
     }
 
-    /** It has this route from here on. */
-    void drawn(SealedTicket ticket) {
+    /** Records the current route. */
+    void onRoute(SealedTicket ticket) {
         sealed = ticket;
     }
 
-    /** The head's word, with how to go on without this coordinator. */
-    GenerationEvent started(GenerationEvent event, ResumePlan plan) {
-        return ResumePoints.started(event, point(plan), runner.coordinators());
+    /** Adds the resume point and the coordinators' addresses to the head's start event. */
+    GenerationEvent withResumePoint(GenerationEvent event, ResumePlan plan) {
+        return ResumePoints.addToStarted(event, resumePoint(plan), runner.coordinators());
     }
 
-    /** Another route, with how to go on from there. */
-    GenerationEvent rerouted(ResumePlan plan) {
-        return ResumePoints.rerouted(plan.epoch(), plan.route(), point(plan));
+    /** Returns an event with the new route and its resume point. */
+    GenerationEvent reroutedEvent(ResumePlan plan) {
+        return ResumePoints.reroutedEvent(plan.epoch(), plan.route(), resumePoint(plan));
     }
 
-    private @Nullable ResumePoint point(ResumePlan plan) {
+    private @Nullable ResumePoint resumePoint(ResumePlan plan) {
         Ticket ticket = plan.ticket();
-        SealedTicket known = sealed;
-        if (ticket != null && (known == null || known.ticket().epoch() != ticket.epoch())) {
-            known = runner.seal(ticket); // the head has repaired the route
-            sealed = known;
+        SealedTicket current = sealed;
+        if (ticket != null && (current == null || current.ticket().epoch() != ticket.epoch())) {
+            current = runner.signTicket(ticket); // the head has repaired the route
+            sealed = current;
         }
-        return known == null ? null : ResumePoints.of(known, plan.turn(), askedAtMillis);
+        return current == null
+                ? null
+                : ResumePoints.of(current, plan.firstEpoch(), requestedAtMillis);
     }
 }

@@ -23,8 +23,9 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
-/** The pool as a coordinator of this process sees it. */
-record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements GatewayPool {
+/** Adapts a coordinator in this process to {@link GatewayPool}. */
+record CoordinatorPool(Coordinator coordinator, OperatorTools operatorTools)
+        implements GatewayPool {
     @Override
     public Time time() {
         return coordinator.time();
@@ -36,8 +37,8 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
-    public AccessControl gate() {
-        return coordinator.gate();
+    public AccessControl accessControl() {
+        return coordinator.accessControl();
     }
 
     @Override
@@ -56,7 +57,7 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
-    public AuditCounts audits() {
+    public AuditCounts auditCounts() {
         return coordinator.audits().counts();
     }
 
@@ -81,8 +82,8 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
-    public boolean ready() {
-        return coordinator.ready();
+    public boolean isReady() {
+        return coordinator.isReady();
     }
 
     @Override
@@ -96,10 +97,10 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
-    public String invitation(int minutes) {
+    public String createJoinToken(int minutes) {
         return transport().tls().isPresent()
-                ? coordinator.invitation(minutes)
-                : GatewayPool.super.invitation(minutes);
+                ? coordinator.createJoinToken(minutes)
+                : GatewayPool.super.createJoinToken(minutes);
     }
 
     @Override
@@ -108,17 +109,17 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
-    public Optional<InetSocketAddress> relayDoor(String workerId) {
-        return coordinator.relayDoor(workerId);
+    public Optional<InetSocketAddress> relayAddress(String workerId) {
+        return coordinator.relayAddress(workerId);
     }
 
     @Override
-    public @Nullable Ticket ticketOf(SignedTicket signed) {
-        return coordinator.ticketOf(signed);
+    public @Nullable Ticket verifyTicket(SignedTicket signed) {
+        return coordinator.verifyTicket(signed);
     }
 
     @Override
-    public SealedTicket seal(Ticket ticket) {
+    public SealedTicket signTicket(Ticket ticket) {
         return coordinator.seal(ticket);
     }
 
@@ -128,7 +129,7 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
-    public boolean awaitsWorkers(String model) {
+    public boolean isAwaitingWorkers(String model) {
         return coordinator.awaitsWorkers(model);
     }
 
@@ -148,19 +149,19 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
-    public int defaultAnswerTokens() {
-        return coordinator.pool().state().policy().defaultAnswerTokens();
+    public int defaultMaxTokens() {
+        return coordinator.pool().state().policy().defaultMaxTokens();
     }
 
     @Override
-    public int restingSessionMillis() {
-        return coordinator.pool().state().policy().restingSessionMillis();
+    public int sessionCacheMillis() {
+        return coordinator.pool().state().policy().prefixCacheMillis();
     }
 
     @Override
-    public long goneAtMillis(String model) {
+    public long sunsetAtMillis(String model) {
         List<ModelRecord> found = coordinator.pool().state().modelsNamed(model);
-        return found.size() == 1 ? found.getFirst().goneAtMillis() : 0;
+        return found.size() == 1 ? found.getFirst().withdrawnAtMillis() : 0;
     }
 
     @Override

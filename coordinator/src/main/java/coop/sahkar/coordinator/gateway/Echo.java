@@ -8,54 +8,57 @@ import coop.sahkar.proto.v1.TokenChance;
 import coop.sahkar.proto.v1.TokenChances;
 
 /**
- * How a prompt is told before its answer. Where chances are asked for, the model goes on from the
- * prompt's first token, and the others are forced upon it; to the reader they are prompt.
+ * Implements {@code echo}, which returns the prompt before its completion. To get the prompt's
+ * logprobs, generation starts from the first prompt token and the remaining ones are forced; the
+ * client sees them as prompt tokens.
  *
- * @param text what stands in front of all that the model says
- * @param likely whether that is a token whose chance is to be told; nothing is before it, so it has
- *     none
- * @param forced tokens of the prompt that the model says again
+ * @param text the text to prepend to the model's output
+ * @param withLogprob whether that text is a token that needs a logprobs entry, which is null
+ *     because nothing precedes it
+ * @param forcedTokens the number of prompt tokens that the model is forced to generate
  */
-record Echo(String text, boolean likely, int forced) {
-    /** Lets a reader hear the prompt, too. */
-    GenerationListener heardBy(GenerationListener reader) {
-        return new EchoListener(reader);
+record Echo(String text, boolean withLogprob, int forcedTokens) {
+    /** Wraps a listener so that it also receives the prompt. */
+    GenerationListener wrap(GenerationListener listener) {
+        return new EchoListener(listener);
     }
 
     private final class EchoListener extends ForwardingListener {
-        private boolean told;
-        private int left = forced;
+        private boolean textSent;
+        private int forcedLeft = forcedTokens;
 
-        EchoListener(GenerationListener reader) {
-            super(reader);
+        EchoListener(GenerationListener listener) {
+            super(listener);
         }
 
         @Override
-        public void event(GenerationEvent event) {
-            GenerationEvent.Builder changed = event.toBuilder();
+        public void onEvent(GenerationEvent event) {
+            GenerationEvent.Builder builder = event.toBuilder();
             switch (event.getEventCase()) {
                 case STARTED ->
-                        changed.getStartedBuilder()
-                                .setPromptTokens(event.getStarted().getPromptTokens() + forced);
-                case DELTA -> changed.setDelta(told(event.getDelta()));
+                        builder.getStartedBuilder()
+                                .setPromptTokens(
+                                        event.getStarted().getPromptTokens() + forcedTokens);
+                case DELTA -> builder.setDelta(withEcho(event.getDelta()));
                 case FINISHED -> {
-                    Finished end = event.getFinished();
-                    changed.getFinishedBuilder()
-                            .setPromptTokens(end.getPromptTokens() + forced)
-                            .setCompletionTokens(Math.max(0, end.getCompletionTokens() - forced));
+                    Finished finished = event.getFinished();
+                    builder.getFinishedBuilder()
+                            .setPromptTokens(finished.getPromptTokens() + forcedTokens)
+                            .setCompletionTokens(
+                                    Math.max(0, finished.getCompletionTokens() - forcedTokens));
                 }
                 case PREFILLED, FAILED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
             }
-            super.event(changed.build());
+            super.onEvent(builder.build());
         }
 
-        private Delta told(Delta delta) {
-            Delta.Builder changed = delta.toBuilder();
-            if (!told) {
-                told = true;
-                changed.setText(text + delta.getText());
-                if (likely) {
-                    changed.addChances(
+        private Delta withEcho(Delta delta) {
+            Delta.Builder builder = delta.toBuilder();
+            if (!textSent) {
+                textSent = true;
+                builder.setText(text + delta.getText());
+                if (withLogprob) {
+                    builder.addChances(
                             0,
                             TokenChances.newBuilder()
                                     .addChances(
@@ -64,10 +67,10 @@ record Echo(String text, boolean likely, int forced) {
                                                     .setLogProbability(Float.NaN)));
                 }
             }
-            int again = Math.min(left, delta.getTokensCount());
-            left -= again;
-            return changed.clearTokens()
-                    .addAllTokens(delta.getTokensList().subList(again, delta.getTokensCount()))
+            int echoed = Math.min(forcedLeft, delta.getTokensCount());
+            forcedLeft -= echoed;
+            return builder.clearTokens()
+                    .addAllTokens(delta.getTokensList().subList(echoed, delta.getTokensCount()))
                     .build();
         }
     }

@@ -12,94 +12,103 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.IntSupplier;
 
-/** Finds out how prompts are told before their answers: a head knows their tokens. */
+/** Prepares requests with {@code echo}, asking a head to tokenize or detokenize their prompts. */
 final class EchoResolver {
-    private final TokenizerClient heads;
-    private final IntSupplier answerTokens;
+    private final TokenizerClient tokenizer;
+    private final IntSupplier defaultMaxTokens;
 
     /**
-     * @param answerTokens most tokens of an answer whose caller set no length
+     * Creates a resolver.
+     *
+     * @param defaultMaxTokens the completion token limit for requests that set none
      */
-    EchoResolver(TokenizerClient heads, IntSupplier answerTokens) {
-        this.heads = heads;
-        this.answerTokens = answerTokens;
+    EchoResolver(TokenizerClient tokenizer, IntSupplier defaultMaxTokens) {
+        this.tokenizer = tokenizer;
+        this.defaultMaxTokens = defaultMaxTokens;
     }
 
-    /** What to generate for a prompt, and what stands before it. */
+    /** The generation for one prompt, and how to echo that prompt. */
     private record EchoedPrompt(GenerateRequest request, Echo echo) {
-        /** Who wants no answer needs no token behind those that are forced. */
-        GenerateRequest asking(boolean silent) {
-            return silent && echo.forced() > 0
-                    ? request.toBuilder().setMaxTokens(echo.forced()).build()
+        /** If no completion is wanted, generation stops after the forced tokens. */
+        GenerateRequest toRequest(boolean promptOnly) {
+            return promptOnly && echo.forcedTokens() > 0
+                    ? request.toBuilder().setMaxTokens(echo.forcedTokens()).build()
                     : request;
         }
     }
 
     /**
-     * The request with its prompts told; completes with a {@link InvalidRequestException} where
-     * nobody knows their tokens.
+     * Returns the request with its echoes resolved; fails with {@link InvalidRequestException} if
+     * no head can tokenize.
      */
-    CompletableFuture<OpenAiRequest> told(OpenAiRequest request) {
-        List<CompletableFuture<EchoedPrompt>> all = new ArrayList<>();
+    CompletableFuture<OpenAiRequest> resolve(OpenAiRequest request) {
+        List<CompletableFuture<EchoedPrompt>> futures = new ArrayList<>();
         for (int i = 0; i <= request.prompts().others().size(); i++) {
-            all.add(told(request.generate(i)));
+            futures.add(resolve(request.generate(i)));
         }
-        boolean silent = request.prompts().silent();
-        return TokenizerClient.all(all)
-                .thenApply(told ->
-                        request.telling(
-                                told.stream().map(one -> one.asking(silent)).toList(),
-                                told.stream().map(EchoedPrompt::echo).toList()));
+        boolean promptOnly = request.prompts().promptOnly();
+        return TokenizerClient.allOf(futures)
+                .thenApply(resolved ->
+                        request.withEchoes(
+                                resolved.stream()
+                                        .map(prompt -> prompt.toRequest(promptOnly))
+                                        .toList(),
+                                resolved.stream().map(EchoedPrompt::echo).toList()));
     }
 
-    private CompletableFuture<EchoedPrompt> told(GenerateRequest request) {
+    private CompletableFuture<EchoedPrompt> resolve(GenerateRequest request) {
         if (request.hasTokens()) {
             List<Integer> tokens = request.getTokens().getTokensList();
-            return heads.detokenize(
+            return tokenizer
+                    .detokenize(
                             request.getModel(),
                             DetokenizeRequest.newBuilder().addTokens(tokens.getFirst()))
                     .thenApply(reply -> {
-                        refuse(reply.hasProblem(), Wire.fromWire(reply.getProblem()));
-                        return forced(request, tokens, reply.getText());
+                        throwIf(reply.hasProblem(), Wire.fromWire(reply.getProblem()));
+                        return withForcedPrompt(request, tokens, reply.getText());
                     });
         }
         if (request.getSampling().getChances() == 0) {
             return CompletableFuture.completedFuture(
                     new EchoedPrompt(request, new Echo(request.getPrompt(), false, 0)));
         }
-        TokenizeRequest.Builder asked =
+        TokenizeRequest.Builder tokenizeRequest =
                 TokenizeRequest.newBuilder()
                         .setText(request.getPrompt())
                         .setAddSpecial(true)
                         .setParseSpecial(true)
                         .setWithPieces(true);
-        return heads.tokenize(request.getModel(), asked)
+        return tokenizer
+                .tokenize(request.getModel(), tokenizeRequest)
                 .thenApply(reply -> {
-                    refuse(reply.hasProblem(), Wire.fromWire(reply.getProblem()));
-                    return forced(
+                    throwIf(reply.hasProblem(), Wire.fromWire(reply.getProblem()));
+                    return withForcedPrompt(
                             request, reply.getTokensList(), reply.getPieces(0).toStringUtf8());
                 });
     }
 
-    private static void refuse(boolean wrong, Problem problem) {
-        if (wrong) {
+    private static void throwIf(boolean failed, Problem problem) {
+        if (failed) {
             throw new InvalidRequestException(problem);
         }
     }
 
-    private EchoedPrompt forced(GenerateRequest request, List<Integer> tokens, String first) {
-        int most = request.getMaxTokens() == 0 ? answerTokens.getAsInt() : request.getMaxTokens();
+    private EchoedPrompt withForcedPrompt(
+            GenerateRequest request, List<Integer> tokens, String firstTokenText) {
+        int maxTokens =
+                request.getMaxTokens() == 0 ? defaultMaxTokens.getAsInt() : request.getMaxTokens();
         SamplingMessage sampling =
                 request.getSampling().toBuilder()
                         .addAllForced(tokens.subList(1, tokens.size()))
                         .build();
-        GenerateRequest forced =
+        GenerateRequest forcedRequest =
                 request.toBuilder()
                         .setTokens(TokenList.newBuilder().addTokens(tokens.getFirst()))
                         .setSampling(sampling)
-                        .setMaxTokens(most + tokens.size() - 1)
+                        .setMaxTokens(maxTokens + tokens.size() - 1)
                         .build();
-        boolean likely = sampling.getChances() > 0;
-        return new EchoedPrompt(forced, new Echo(first, likely, tokens.size() - 1));
+        boolean withLogprob = sampling.getChances() > 0;
+        return new EchoedPrompt(
+                forcedRequest, new Echo(firstTokenText, withLogprob, tokens.size() - 1));
     }
 }

@@ -14,63 +14,65 @@ import java.util.function.Function;
 import java.util.function.IntConsumer;
 
 /**
- * Numbers that a model finds for each of some texts, such as embeddings, a few of them at the same
- * time. What goes wrong with one ends all.
+ * Computes a vector (an embedding or a rerank score) for each input text, a few at a time. A
+ * failure of one input fails the whole batch.
  */
 final class EmbeddingBatch {
     /**
-     * What came out.
+     * The result of a batch.
      *
-     * @param numbers of the texts, in their order
-     * @param model id of the model that found them
-     * @param tokens of all the texts
+     * @param vectors one vector per input, in order
+     * @param model the id of the model that computed them
+     * @param tokens the token count of all inputs
      */
-    record Result(List<float[]> numbers, String model, int tokens) {}
+    record Result(List<float[]> vectors, String model, int tokens) {}
 
     /**
-     * What is wanted of each text.
+     * Selects the output to return for each input.
      *
-     * @param numbers what the model's token says of them; none if nothing
-     * @param nothing a sentence about a model, %s, that says nothing of them
+     * @param extract extracts the vector from a delta; empty if it has none
+     * @param missingMessage the error message for a model, %s, that produces no such output
      */
-    record Extractor(Function<Delta, float[]> numbers, String nothing) {}
+    record Extractor(Function<Delta, float[]> extract, String missingMessage) {}
 
     private final List<GenerateRequest> texts;
-    private final Extractor reading;
-    private final Function<Result, HttpResponse> written;
-    private final Function<Problem, HttpResponse> refused;
-    private final CompletableFuture<HttpResponse> answer = new CompletableFuture<>();
-    private final HttpResponse response = HttpResponse.of(answer);
+    private final Extractor extractor;
+    private final Function<Result, HttpResponse> formatResult;
+    private final Function<Problem, HttpResponse> formatError;
+    private final CompletableFuture<HttpResponse> result = new CompletableFuture<>();
+    private final HttpResponse response = HttpResponse.of(result);
     private final RunGroup runs = new RunGroup();
 
-    // All below: guarded by this.
-    private final List<float[]> numbers = new ArrayList<>();
+    // The fields below are guarded by this.
+    private final List<float[]> vectors = new ArrayList<>();
     private String model = "";
-    private int complete;
+    private int finishedCount;
     private int tokens;
 
     /**
-     * @param reading finds a text's numbers
-     * @param start begins a generation
-     * @param written the response to what comes out
-     * @param refused the response to what went wrong
-     * @param over is told at the end, once, how many tokens were computed
+     * Creates a batch.
+     *
+     * @param extractor extracts an input's vector
+     * @param start starts a generation
+     * @param formatResult builds the response for the result
+     * @param formatError builds the response for an error
+     * @param onEnd called once at the end with the number of tokens computed
      */
     EmbeddingBatch(
             List<GenerateRequest> texts,
-            Extractor reading,
+            Extractor extractor,
             BiConsumer<GenerateRequest, GenerationListener> start,
-            Function<Result, HttpResponse> written,
-            Function<Problem, HttpResponse> refused,
-            IntConsumer over) {
+            Function<Result, HttpResponse> formatResult,
+            Function<Problem, HttpResponse> formatError,
+            IntConsumer onEnd) {
         this.texts = texts;
-        this.reading = reading;
-        this.written = written;
-        this.refused = refused;
+        this.extractor = extractor;
+        this.formatResult = formatResult;
+        this.formatError = formatError;
         for (int i = 0; i < texts.size(); i++) {
             GenerateRequest text = texts.get(i);
-            numbers.add(new float[0]);
-            runs.add(new InputListener(i), reader -> start.accept(text, reader));
+            vectors.add(new float[0]);
+            runs.add(new InputListener(i), listener -> start.accept(text, listener));
         }
         var _ =
                 response.whenComplete()
@@ -78,13 +80,13 @@ final class EmbeddingBatch {
                             if (failure != null) {
                                 runs.cancel();
                             }
-                            over.accept(tokens());
+                            onEnd.accept(tokens());
                             return null;
                         });
     }
 
-    /** Begins, and answers when all is done. */
-    HttpResponse begin() {
+    /** Starts the batch and returns a response that completes with it. */
+    HttpResponse start() {
         runs.start();
         return response;
     }
@@ -98,10 +100,10 @@ final class EmbeddingBatch {
         }
 
         @Override
-        public void event(GenerationEvent event) {
+        public void onEvent(GenerationEvent event) {
             switch (event.getEventCase()) {
-                case STARTED -> named(event.getStarted().getModelId());
-                case DELTA -> take(index, reading.numbers().apply(event.getDelta()));
+                case STARTED -> setModel(event.getStarted().getModelId());
+                case DELTA -> setVector(index, extractor.extract().apply(event.getDelta()));
                 case FINISHED -> {
                     finish(index, event.getFinished().getPromptTokens());
                     return;
@@ -112,33 +114,33 @@ final class EmbeddingBatch {
                 }
                 case PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
             }
-            next();
+            requestNext();
         }
     }
 
-    private synchronized void named(String id) {
+    private synchronized void setModel(String id) {
         model = id;
     }
 
-    private synchronized void take(int index, float[] found) {
-        if (found.length > 0) {
-            numbers.set(index, found);
+    private synchronized void setVector(int index, float[] vector) {
+        if (vector.length > 0) {
+            vectors.set(index, vector);
         }
     }
 
     private void finish(int index, int promptTokens) {
-        Result all = null;
+        Result batch = null;
         synchronized (this) {
             tokens += promptTokens;
-            complete++;
-            if (numbers.get(index).length > 0 && complete == texts.size()) {
-                all = new Result(List.copyOf(numbers), model, tokens);
+            finishedCount++;
+            if (vectors.get(index).length > 0 && finishedCount == texts.size()) {
+                batch = new Result(List.copyOf(vectors), model, tokens);
             }
         }
-        if (all != null) {
-            answer.complete(written.apply(all));
+        if (batch != null) {
+            result.complete(formatResult.apply(batch));
         } else if (isMissing(index)) {
-            fail(nothing());
+            fail(missingOutput());
         }
     }
 
@@ -147,15 +149,15 @@ final class EmbeddingBatch {
     }
 
     private synchronized boolean isMissing(int index) {
-        return numbers.get(index).length == 0;
+        return vectors.get(index).length == 0;
     }
 
-    private synchronized Problem nothing() {
-        return Problem.inField("model", reading.nothing().formatted(model));
+    private synchronized Problem missingOutput() {
+        return Problem.inField("model", extractor.missingMessage().formatted(model));
     }
 
     private void fail(Problem problem) {
-        answer.complete(refused.apply(problem));
+        result.complete(formatError.apply(problem));
         runs.cancel();
     }
 }

@@ -10,82 +10,80 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
 /**
- * A request for embeddings, read and checked: {@code /v1/embeddings}, or Ollama's {@code
- * /api/embed}. Each text is a prompt of its own, whose first answer token comes with the hidden
- * state it was chosen from: that of the prompt's last token behind the output norm.
+ * A validated request to {@code /v1/embeddings} or Ollama's {@code /api/embed}. Each input is a
+ * separate prompt. Its first generated token carries the hidden state that it was sampled from:
+ * that of the prompt's last token, after the output norm.
  *
- * @param texts what to generate, one token each
- * @param base64 whether numbers are wanted as bytes
- * @param dimensions how many are wanted, the first of all that there are; 0 for all
+ * @param texts one single-token generation per input
+ * @param base64 whether to encode the vectors as base64
+ * @param dimensions how many leading dimensions to return; 0 for all
  */
 record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensions) {
-    /** A model whose hidden states are longer would not be published. */
-    private static final int MOST_DIMENSIONS = Limits.MAX_WIDTH;
+    /** A model with a wider hidden state cannot be published. */
+    private static final int MAX_DIMENSIONS = Limits.MAX_WIDTH;
 
-    /** Nothing that is drawn shows. */
+    /** Fixed, because the sampled token is discarded. */
     private static final long SEED = 1;
 
     /**
-     * Reads a request.
+     * Parses a request.
      *
-     * @param model what the workers know the model by
-     * @throws InvalidRequestException for the first fault found
+     * @param model the model's name as the workers know it
+     * @throws InvalidRequestException for the first error found
      */
     static EmbeddingRequest read(JsonFields fields, String model, String requestId) {
         fields.text("user");
-        List<String> inputs = inputs(fields.get("input"));
+        List<String> inputs = readInputs(fields.get("input"));
         List<GenerateRequest> texts = new ArrayList<>();
         for (String input : inputs) {
-            GenerateRequest one = request(model, input, requestId);
-            Problem wrong = RequestRules.check(one);
-            if (wrong != null) {
-                throw wrong.field().equals("prompt")
+            GenerateRequest request = request(model, input, requestId);
+            Problem problem = RequestRules.check(request);
+            if (problem != null) {
+                throw problem.field().equals("prompt")
                         ? new InvalidRequestException(
-                                "input", wrong.message().replace("prompt", "input"))
-                        : new InvalidRequestException(wrong);
+                                "input", problem.message().replace("prompt", "input"))
+                        : new InvalidRequestException(problem);
             }
-            texts.add(one);
+            texts.add(request);
         }
         return new EmbeddingRequest(
                 texts,
                 base64(fields.text("encoding_format")),
-                (int) fields.whole("dimensions", 1, MOST_DIMENSIONS).orElse(0));
+                (int) fields.integer("dimensions", 1, MAX_DIMENSIONS).orElse(0));
     }
 
-    /** The same for texts that were made to fit. */
-    EmbeddingRequest of(List<GenerateRequest> fitted) {
-        return new EmbeddingRequest(fitted, base64, dimensions);
+    /** Returns a copy with truncated inputs. */
+    EmbeddingRequest withTexts(List<GenerateRequest> truncated) {
+        return new EmbeddingRequest(truncated, base64, dimensions);
     }
 
-    /** The first numbers of a text's hidden state, in the same direction, of length 1. */
-    EmbeddingBatch.Extractor reading() {
+    /** Extracts the leading dimensions of the hidden state, normalized to unit length. */
+    EmbeddingBatch.Extractor extractor() {
         return new EmbeddingBatch.Extractor(
-                delta -> unit(delta.getEmbeddingList()),
+                delta -> normalize(delta.getEmbeddingList()),
                 dimensions == 0
                         ? "%s gives no embeddings: the worker with its last blocks does not know how."
                         : "%s gives no embeddings of so many dimensions; leave them out for all there are.");
     }
 
-    private float[] unit(List<Float> state) {
-        int count = dimensions == 0 ? state.size() : dimensions;
-        if (count > state.size()) {
+    private float[] normalize(List<Float> hiddenState) {
+        int count = dimensions == 0 ? hiddenState.size() : dimensions;
+        if (count > hiddenState.size()) {
             return new float[0];
         }
-        double squares = 0;
-        for (float one : state.subList(0, count)) {
-            squares += (double) one * one;
+        double sumOfSquares = 0;
+        for (float value : hiddenState.subList(0, count)) {
+            sumOfSquares += (double) value * value;
         }
-        double length = squares > 0 ? Math.sqrt(squares) : 1;
-        float[] unit = new float[count];
+        double norm = sumOfSquares > 0 ? Math.sqrt(sumOfSquares) : 1;
+        float[] vector = new float[count];
         for (int i = 0; i < count; i++) {
-            unit[i] = (float) (state.get(i) / length);
+            vector[i] = (float) (hiddenState.get(i) / norm);
         }
-        return unit;
+        return vector;
     }
 
-    /**
-     * An empty text, as of a page with nothing on it, counts as a blank, so that its batch lives.
-     */
+    /** An empty input, such as a blank page, becomes a space so that it does not fail its batch. */
     private static GenerateRequest request(String model, String input, String requestId) {
         GenerateRequest request =
                 GenerateRequest.newBuilder()
@@ -95,7 +93,7 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
                         .setMaxTokens(1)
                         .setSampling(SamplingMessage.newBuilder().setEmbedding(true))
                         .build();
-        return RequestRules.completed(request, SEED);
+        return RequestRules.withSamplingDefaults(request, SEED);
     }
 
     private static boolean base64(@Nullable String format) {
@@ -109,7 +107,7 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
                 "encoding_format", "encoding_format must be float or base64.");
     }
 
-    private static List<String> inputs(@Nullable JsonNode input) {
+    private static List<String> readInputs(@Nullable JsonNode input) {
         if (input == null) {
             throw new InvalidRequestException(
                     "input", "input is missing; give a text, or several.");
@@ -117,21 +115,21 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
         if (!input.isArray()) {
             return List.of(JsonFields.text(input, "input"));
         }
-        if (input.isEmpty() || input.size() > GatewayLimits.MAX_TEXTS) {
+        if (input.isEmpty() || input.size() > GatewayLimits.MAX_INPUTS) {
             throw new InvalidRequestException(
-                    "input", "input must hold 1 to %d texts.".formatted(GatewayLimits.MAX_TEXTS));
+                    "input", "input must hold 1 to %d texts.".formatted(GatewayLimits.MAX_INPUTS));
         }
         List<String> texts = new ArrayList<>();
         for (int i = 0; i < input.size(); i++) {
-            String at = "input[" + i + "]";
+            String path = "input[" + i + "]";
             if (!input.get(i).isString()) {
                 throw new InvalidRequestException(
-                        at,
-                        at
+                        path,
+                        path
                                 + " must be a text; token ids of another tokenizer mean other words"
                                 + " here. With LangChain set check_embedding_ctx_length=False.");
             }
-            texts.add(JsonFields.text(input.get(i), at));
+            texts.add(JsonFields.text(input.get(i), path));
         }
         return texts;
     }

@@ -20,12 +20,12 @@ import tools.jackson.databind.node.ObjectNode;
  * and {@code /api/embeddings}.
  */
 final class EmbeddingService extends JsonService {
-    private final CompletionDispatcher answering;
-    private final ContextTruncator fitting;
-    private final Format shape;
+    private final CompletionDispatcher inference;
+    private final ContextTruncator fitter;
+    private final Format format;
     private final boolean ollama;
 
-    /** Whose requests and answers these are. */
+    /** The request and response format. */
     enum Format {
         /** OpenAI's. */
         OPENAI,
@@ -33,138 +33,146 @@ final class EmbeddingService extends JsonService {
         LLAMA,
         /** Ollama's. */
         OLLAMA,
-        /** Ollama's as they were at first: one text, one vector. */
-        OLLAMA_ONE
+        /** Ollama's legacy {@code /api/embeddings}: one text, one vector. */
+        OLLAMA_LEGACY
     }
 
-    EmbeddingService(CompletionDispatcher answering, Format shape) {
-        this.answering = answering;
-        this.fitting = new ContextTruncator(answering.runner());
-        this.shape = shape;
-        this.ollama = shape == Format.OLLAMA || shape == Format.OLLAMA_ONE;
+    EmbeddingService(CompletionDispatcher inference, Format format) {
+        this.inference = inference;
+        this.fitter = new ContextTruncator(inference.runner());
+        this.format = format;
+        this.ollama = format == Format.OLLAMA || format == Format.OLLAMA_LEGACY;
     }
 
-    /** As {@link OllamaService}: its users send JSON under any name. */
+    /** As in {@link OllamaService}: Ollama clients send JSON with any content type. */
     @Override
-    boolean isJson(@Nullable MediaType type) {
-        return ollama || super.isJson(type);
+    boolean acceptsContentType(@Nullable MediaType type) {
+        return ollama || super.acceptsContentType(type);
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
             JsonFields fields =
                     ollama
-                            ? RequestBody.parse(whole.content().array())
-                            : answering.runner().models().asked(whole.content().array());
-            String name = ollama ? OllamaService.name(fields) : fields.text("model", "");
+                            ? RequestBody.parse(httpRequest.content().array())
+                            : inference
+                                    .runner()
+                                    .models()
+                                    .parseWithDefaultModel(httpRequest.content().array());
+            String name = ollama ? OllamaService.modelName(fields) : fields.text("model", "");
             String model =
                     ollama
-                            ? OllamaModels.find(answering.runner().models(), name).getModelId()
+                            ? OllamaModels.find(inference.runner().models(), name).getModelId()
                             : name;
-            String older = ollama ? "prompt" : "content";
-            boolean llama = shape == Format.LLAMA || (!ollama && fields.has(older));
-            if (shape != Format.OLLAMA && !fields.has("input")) {
-                fields.object().set("input", fields.get(older));
+            String legacyField = ollama ? "prompt" : "content";
+            boolean llama = format == Format.LLAMA || (!ollama && fields.has(legacyField));
+            if (format != Format.OLLAMA && !fields.has("input")) {
+                fields.object().set("input", fields.get(legacyField));
             }
-            if (ollama && isNothing(fields.get("input"))) {
-                return ollama(new EmbeddingBatch.Result(List.of(), model, 0), name);
+            if (ollama && isEmptyInput(fields.get("input"))) {
+                return ollamaResponse(new EmbeddingBatch.Result(List.of(), model, 0), name);
             }
             EmbeddingRequest request = EmbeddingRequest.read(fields, model, RequestIds.of(context));
-            Function<EmbeddingBatch.Result, HttpResponse> written =
+            Function<EmbeddingBatch.Result, HttpResponse> formatter =
                     ollama
-                            ? all -> ollama(all, name)
+                            ? result -> ollamaResponse(result, name)
                             : llama
-                                    ? EmbeddingService::llama
-                                    : all -> openAi(all, request.base64());
+                                    ? EmbeddingService::llamaResponse
+                                    : result -> openAiResponse(result, request.base64());
             Caller caller = Callers.of(context);
             if (!fields.flag("truncate", ollama)) {
-                return embed(request, caller, written);
+                return embed(request, caller, formatter);
             }
             return HttpResponse.of(
-                    fitting.texts(request.texts(), caller)
-                            .thenApply(texts -> embed(request.of(texts), caller, written)));
+                    fitter.truncateInputs(request.texts(), caller)
+                            .thenApply(
+                                    texts -> embed(request.withTexts(texts), caller, formatter)));
         } catch (InvalidRequestException refused) {
             return ollama
-                    ? OllamaFormat.error(refused.problem())
+                    ? OllamaFormat.toErrorResponse(refused.problem())
                     : OpenAiErrors.response(refused.problem());
         }
     }
 
-    /** Asks for nothing but that the model be there. */
-    private static boolean isNothing(@Nullable JsonNode input) {
-        return (input instanceof ArrayNode none && none.isEmpty())
+    /** An empty input only asks Ollama to make sure that the model is loaded. */
+    private static boolean isEmptyInput(@Nullable JsonNode input) {
+        return (input instanceof ArrayNode array && array.isEmpty())
                 || (input != null && input.isString() && input.stringValue().isEmpty());
     }
 
     private HttpResponse embed(
             EmbeddingRequest request,
             Caller caller,
-            Function<EmbeddingBatch.Result, HttpResponse> written) {
-        return answering.numbers(
+            Function<EmbeddingBatch.Result, HttpResponse> formatter) {
+        return inference.startEmbeddings(
                 request.texts(),
-                request.reading(),
+                request.extractor(),
                 caller,
-                written,
-                ollama ? OllamaFormat::error : OpenAiErrors::response);
+                formatter,
+                ollama ? OllamaFormat::toErrorResponse : OpenAiErrors::response);
     }
 
-    private static HttpResponse openAi(EmbeddingBatch.Result all, boolean base64) {
+    private static HttpResponse openAiResponse(EmbeddingBatch.Result result, boolean base64) {
         ObjectNode json = Json.object();
         json.put("object", "list");
         ArrayNode data = json.putArray("data");
-        List<float[]> vectors = all.numbers();
+        List<float[]> vectors = result.vectors();
         for (int i = 0; i < vectors.size(); i++) {
-            ObjectNode one = data.addObject();
-            one.put("object", "embedding");
-            one.put("index", i);
-            one.set(
+            ObjectNode item = data.addObject();
+            item.put("object", "embedding");
+            item.put("index", i);
+            item.set(
                     "embedding",
-                    base64 ? Json.text(bytes(vectors.get(i))) : numbers(vectors.get(i)));
+                    base64
+                            ? Json.stringNode(toBase64(vectors.get(i)))
+                            : toJsonArray(vectors.get(i)));
         }
-        json.put("model", all.model());
+        json.put("model", result.model());
         json.putObject("usage")
-                .put("prompt_tokens", all.tokens())
-                .put("total_tokens", all.tokens());
+                .put("prompt_tokens", result.tokens())
+                .put("total_tokens", result.tokens());
         return Json.response(200, json);
     }
 
-    /** There a text may have a vector for each of its tokens; here it has one. */
-    private static HttpResponse llama(EmbeddingBatch.Result all) {
+    /** llama-server's format allows one vector per token; this returns one per text. */
+    private static HttpResponse llamaResponse(EmbeddingBatch.Result result) {
         ArrayNode json = Json.array();
-        all.numbers()
+        result.vectors()
                 .forEach(vector ->
                         json.addObject()
                                 .put("index", json.size() - 1)
                                 .putArray("embedding")
-                                .add(numbers(vector)));
+                                .add(toJsonArray(vector)));
         return Json.response(200, json);
     }
 
-    private HttpResponse ollama(EmbeddingBatch.Result all, String model) {
+    private HttpResponse ollamaResponse(EmbeddingBatch.Result result, String model) {
         ObjectNode json = Json.object();
-        if (shape == Format.OLLAMA_ONE) {
+        if (format == Format.OLLAMA_LEGACY) {
             json.set(
                     "embedding",
-                    all.numbers().isEmpty() ? Json.array() : numbers(all.numbers().getFirst()));
+                    result.vectors().isEmpty()
+                            ? Json.array()
+                            : toJsonArray(result.vectors().getFirst()));
             return Json.response(200, json);
         }
         json.put("model", model);
         ArrayNode embeddings = json.putArray("embeddings");
-        all.numbers().forEach(vector -> embeddings.add(numbers(vector)));
-        json.put("prompt_eval_count", all.tokens());
+        result.vectors().forEach(vector -> embeddings.add(toJsonArray(vector)));
+        json.put("prompt_eval_count", result.tokens());
         return Json.response(200, json);
     }
 
-    private static JsonNode numbers(float[] vector) {
-        ArrayNode numbers = Json.array();
-        for (float one : vector) {
-            numbers.add(one);
+    private static JsonNode toJsonArray(float[] vector) {
+        ArrayNode array = Json.array();
+        for (float value : vector) {
+            array.add(value);
         }
-        return numbers;
+        return array;
     }
 
-    private static String bytes(float[] vector) {
+    private static String toBase64(float[] vector) {
         ByteBuffer buffer =
                 ByteBuffer.allocate(vector.length * Float.BYTES).order(ByteOrder.LITTLE_ENDIAN);
         buffer.asFloatBuffer().put(vector);

@@ -52,9 +52,9 @@ final class ExtendedSamplingReader {
      */
     static void read(JsonFields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
         ExtendedSamplingMessage.Builder extended = sampling.getExtendedBuilder();
-        extended.setTopNSigma(Math.max(0, number(fields, fields.spelling(TOP_N_SIGMA), 0)));
+        extended.setTopNSigma(Math.max(0, number(fields, fields.firstPresent(TOP_N_SIGMA), 0)));
         extended.setTopA(number(fields, "top_a", 0));
-        long minKeep = fields.whole("min_keep", 0, RequestRules.MAX_TOP_K).orElse(0);
+        long minKeep = fields.integer("min_keep", 0, RequestRules.MAX_TOP_K).orElse(0);
         extended.setMinKeep(minKeep > 1 ? (int) minKeep : 0);
         readDry(fields, extended, adjusted);
         readXtc(fields, extended, adjusted);
@@ -67,15 +67,15 @@ final class ExtendedSamplingReader {
         if (multiplier == 0) {
             return;
         }
-        String windowName = fields.spelling(DRY_WINDOW);
-        long window = fields.whole(windowName, -1, Integer.MAX_VALUE).orElse(-1);
+        String windowName = fields.firstPresent(DRY_WINDOW);
+        long window = fields.integer(windowName, -1, Integer.MAX_VALUE).orElse(-1);
         if (window == 0 && windowName.equals("dry_penalty_last_n")) { // off, as in llama.cpp
             adjusted.add("dry_multiplier");
             return;
         }
         float base = number(fields, "dry_base", DEFAULT_DRY_BASE);
         long allowed =
-                fields.whole("dry_allowed_length", 0, Limits.MAX_DRY_REPEAT_TOKENS)
+                fields.integer("dry_allowed_length", 0, Limits.MAX_DRY_REPEAT_TOKENS)
                         .orElse(DEFAULT_DRY_ALLOWED_LENGTH);
         extended.setDryMultiplier(multiplier)
                 .setDryBase(base < 1 ? DEFAULT_DRY_BASE : base)
@@ -93,7 +93,7 @@ final class ExtendedSamplingReader {
             return DEFAULT_BREAKERS.stream();
         }
         if (given.isArray()) {
-            return given.valueStream().map(one -> JsonFields.text(one, BREAKERS));
+            return given.valueStream().map(element -> JsonFields.text(element, BREAKERS));
         }
         if (!given.isString()) {
             throw new InvalidRequestException(BREAKERS, BREAKERS + " must be an array of strings.");
@@ -106,7 +106,7 @@ final class ExtendedSamplingReader {
             return Json.object(json)
                     .path("list")
                     .valueStream()
-                    .map(one -> JsonFields.text(one, BREAKERS));
+                    .map(element -> JsonFields.text(element, BREAKERS));
         } catch (InvalidRequestException _) {
             return Arrays.stream(text.split(","));
         }
@@ -133,9 +133,9 @@ final class ExtendedSamplingReader {
             return;
         }
         float range = number(fields, "dynatemp_range", 0);
-        String maxName = fields.spelling(MAX_TEMPERATURE);
+        String maxName = fields.firstPresent(MAX_TEMPERATURE);
         float max = number(fields, maxName, 0);
-        String minName = fields.spelling(MIN_TEMPERATURE);
+        String minName = fields.firstPresent(MIN_TEMPERATURE);
         float min = number(fields, minName, 0);
         if (range <= 0 && max != 0 && max != min) {
             if (min < 0 || min > max) {
@@ -148,7 +148,7 @@ final class ExtendedSamplingReader {
         if (range > 0) {
             sampling.getExtendedBuilder()
                     .setDynatempRange(range)
-                    .setDynatempExponent(number(fields, fields.spelling(EXPONENT), 1));
+                    .setDynatempExponent(number(fields, fields.firstPresent(EXPONENT), 1));
         }
     }
 }

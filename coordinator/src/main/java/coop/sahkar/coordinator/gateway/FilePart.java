@@ -9,16 +9,16 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** A file in a message, of which models read the text. */
+/** Extracts the text of a file attached to a message. */
 final class FilePart {
-    /** What chats and responses call such a part. */
+    /** The part types of the chat and Responses APIs. */
     static final Set<String> TYPES = Set.of("file", "input_file");
 
-    private static final String PDF = "%PDF-";
+    private static final String PDF_MAGIC = "%PDF-";
 
     private FilePart() {}
 
-    /** The file's name and text; null if it is none, or stands elsewhere. */
+    /** Returns the file's name and text; null if it is not text or not sent inline. */
     static @Nullable String text(ObjectNode part) {
         JsonNode file = part.path("file").isObject() ? part.get("file") : part;
         String data = file.path("file_data").asString("");
@@ -30,7 +30,7 @@ final class FilePart {
             byte[] bytes = Base64.getDecoder().decode(data.substring(comma + 1));
             String text =
                     StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
-            return text.startsWith(PDF) || text.chars().anyMatch(FilePart::isNoText)
+            return text.startsWith(PDF_MAGIC) || text.chars().anyMatch(FilePart::isControlChar)
                     ? null
                     : "%s:\n%s".formatted(file.path("filename").asString("File"), text);
         } catch (CharacterCodingException | IllegalArgumentException _) {
@@ -38,7 +38,7 @@ final class FilePart {
         }
     }
 
-    private static boolean isNoText(int unit) {
-        return unit < ' ' && !Character.isWhitespace(unit);
+    private static boolean isControlChar(int c) {
+        return c < ' ' && !Character.isWhitespace(c);
     }
 }

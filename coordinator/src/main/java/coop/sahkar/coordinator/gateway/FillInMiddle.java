@@ -7,32 +7,32 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * What a request to fill in says beside its prompt, which stands before the gap.
+ * The fill-in-the-middle fields of a request, whose prompt is the prefix.
  *
- * @param behind the text behind the gap
- * @param begun how the answer begins, which is not told again
- * @param files others that the writer may look at
+ * @param suffix the text after the insertion point
+ * @param completionPrefix the start of the completion, which is not repeated in the response
+ * @param files other files given as context
  */
-record FillInMiddle(String behind, String begun, List<ContextFile> files) {
-    /** The text behind the gap, in OpenAI's words. */
-    static final String BEHIND = "suffix";
+record FillInMiddle(String suffix, String completionPrefix, List<ContextFile> files) {
+    /** OpenAI's field for the suffix. */
+    static final String SUFFIX_FIELD = "suffix";
 
-    /** The answer's beginning: {@code prompt} in llama-server's {@code /infill}. */
-    static final String BEGUN = "answer_prefix";
+    /** The start of the completion; {@code prompt} in llama-server's {@code /infill}. */
+    static final String COMPLETION_PREFIX_FIELD = "answer_prefix";
 
-    /** Other files, in llama-server's words. */
-    static final String FILES = "input_extra";
+    /** llama-server's field for context files. */
+    static final String FILES_FIELD = "input_extra";
 
-    private static final int MOST_FILES = 256;
+    private static final int MAX_FILES = 256;
 
-    /** A file beside the one that has the gap. */
+    /** A file given as additional context. */
     record ContextFile(String name, String text) {}
 
-    /** Reads one; null where a prompt is gone on from at its end. */
+    /** Parses {@code suffix} and the related fields; null for a plain completion. */
     static @Nullable FillInMiddle read(JsonFields fields) {
-        String behind = fields.text(BEHIND);
-        String begun = fields.text(BEGUN);
-        if (begun == null && (behind == null || behind.isEmpty())) {
+        String suffix = fields.text(SUFFIX_FIELD);
+        String completionPrefix = fields.text(COMPLETION_PREFIX_FIELD);
+        if (completionPrefix == null && (suffix == null || suffix.isEmpty())) {
             return null;
         }
         if (fields.flag("echo")) {
@@ -40,29 +40,32 @@ record FillInMiddle(String behind, String begun, List<ContextFile> files) {
                     "echo", "echo cannot be had with a suffix; leave it out.");
         }
         return new FillInMiddle(
-                behind == null ? "" : behind, begun == null ? "" : begun, files(fields.get(FILES)));
+                suffix == null ? "" : suffix,
+                completionPrefix == null ? "" : completionPrefix,
+                files(fields.get(FILES_FIELD)));
     }
 
     private static List<ContextFile> files(@Nullable JsonNode given) {
         if (given == null) {
             return List.of();
         }
-        if (!given.isArray() || given.size() > MOST_FILES) {
+        if (!given.isArray() || given.size() > MAX_FILES) {
             throw new InvalidRequestException(
-                    FILES, "%s must be an array of at most %d files.".formatted(FILES, MOST_FILES));
+                    FILES_FIELD,
+                    "%s must be an array of at most %d files.".formatted(FILES_FIELD, MAX_FILES));
         }
         List<ContextFile> files = new ArrayList<>();
         for (int i = 0; i < given.size(); i++) {
-            String at = FILES + "[" + i + "]";
+            String path = FILES_FIELD + "[" + i + "]";
             if (!(given.get(i) instanceof ObjectNode file) || !file.has("text")) {
                 throw new InvalidRequestException(
-                        at, at + " must be an object with filename and text.");
+                        path, path + " must be an object with filename and text.");
             }
             JsonNode name = file.get("filename");
             files.add(
                     new ContextFile(
-                            name == null ? "tmp" : JsonFields.text(name, at + ".filename"),
-                            JsonFields.text(file.get("text"), at + ".text")));
+                            name == null ? "tmp" : JsonFields.text(name, path + ".filename"),
+                            JsonFields.text(file.get("text"), path + ".text")));
         }
         return files;
     }

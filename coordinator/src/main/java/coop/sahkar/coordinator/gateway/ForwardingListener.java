@@ -3,33 +3,33 @@ package coop.sahkar.coordinator.gateway;
 import coop.sahkar.proto.v1.GenerationEvent;
 
 /**
- * Stands between a run and its reader and hands on all that happens; whoever extends it looks at
- * what concerns it before it does so.
+ * A listener that forwards every call to a delegate. Subclasses override the calls that they want
+ * to observe.
  */
 abstract class ForwardingListener implements GenerationListener {
-    private final GenerationListener reader;
+    private final GenerationListener delegate;
 
-    ForwardingListener(GenerationListener reader) {
-        this.reader = reader;
+    ForwardingListener(GenerationListener delegate) {
+        this.delegate = delegate;
     }
 
     @Override
-    public void begun(GenerationRun run) {
-        reader.begun(run);
+    public void onBegin(GenerationRun run) {
+        delegate.onBegin(run);
     }
 
     @Override
-    public void event(GenerationEvent event) {
-        reader.event(event);
+    public void onEvent(GenerationEvent event) {
+        delegate.onEvent(event);
     }
 
     @Override
-    public void waiting(long millis, String why) {
-        reader.waiting(millis, why);
+    public void onWaiting(long millis, String reason) {
+        delegate.onWaiting(millis, reason);
     }
 
     @Override
-    public void abandoned() {
-        reader.abandoned();
+    public void onAbandoned() {
+        delegate.onAbandoned();
     }
 }

@@ -36,123 +36,128 @@ import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The pool's front door: HTTP/1.1, HTTP/2, server-sent events and gRPC on one port. */
+/** The pool's API server: HTTP/1.1, HTTP/2, server-sent events and gRPC on one port. */
 public final class Gateway implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Gateway.class);
 
     private final Server server;
     private final GenerationRunner runner;
-    private final PoolMonitor watch;
-    private final InFlightRequests open;
+    private final PoolMonitor poolMonitor;
+    private final InFlightRequests openRequests;
     private final String host;
     private final String scheme;
 
     private Gateway(
             Server server,
             GenerationRunner runner,
-            PoolMonitor watch,
-            InFlightRequests open,
+            PoolMonitor poolMonitor,
+            InFlightRequests openRequests,
             String host,
             String scheme) {
         this.server = server;
         this.runner = runner;
-        this.watch = watch;
-        this.open = open;
+        this.poolMonitor = poolMonitor;
+        this.openRequests = openRequests;
         this.host = host;
         this.scheme = scheme;
     }
 
     /**
-     * Opens a coordinator's gateway.
+     * Starts a coordinator's gateway.
      *
-     * @throws GatewayException in a sentence, when the address cannot be listened on
+     * @throws GatewayException if the address cannot be bound
      */
     public static Gateway start(Coordinator coordinator, GatewayOptions options) {
         return start(coordinator, options, OperatorTools.NONE);
     }
 
     /**
-     * The same.
+     * Starts a coordinator's gateway.
      *
-     * @param tools what operators have the coordinator's machine do
+     * @param tools the actions that operators can run on the coordinator's machine
      */
     public static Gateway start(
             Coordinator coordinator, GatewayOptions options, OperatorTools tools) {
         Gateway gateway = start(new CoordinatorPool(coordinator, tools), options);
-        coordinator.count(gateway::running, gateway::waiting);
-        AuditClient asker = new AuditClient(gateway.runner, new SecureRandom());
-        coordinator.audits().start(asker);
-        coordinator.modelFaults().start(asker);
+        coordinator.setLoadGauges(gateway::running, gateway::waiting);
+        AuditClient probes = new AuditClient(gateway.runner, new SecureRandom());
+        coordinator.audits().start(probes);
+        coordinator.modelFaults().start(probes);
         return gateway;
     }
 
     /**
-     * Opens a gateway to whatever serves as a pool.
+     * Starts a gateway for any pool implementation.
      *
-     * @throws GatewayException in a sentence, when the address cannot be listened on
+     * @throws GatewayException if the address cannot be bound
      */
     public static Gateway start(GatewayPool pool, GatewayOptions options) {
         GenerationRunner runner =
                 new GenerationRunner(
-                        pool, options.patience(), new ModelResolver(pool, options.aliases()));
+                        pool, options.timeouts(), new ModelResolver(pool, options.aliases()));
         GatewayMetrics metrics = new GatewayMetrics(pool, runner);
-        WorkerPseudonyms names = new WorkerPseudonyms(HmacSecret.draw(new SecureRandom()));
-        PoolMonitor watch = new PoolMonitor(pool, runner, metrics, names);
-        VisibilityPolicy onlookers =
-                new VisibilityPolicy(pool.gate().doorkeeper(), options.visitors(), names);
-        InFlightRequests open = new InFlightRequests();
-        Server server = build(pool, options, runner, metrics, watch, onlookers, open);
+        WorkerPseudonyms names = new WorkerPseudonyms(HmacSecret.generate(new SecureRandom()));
+        PoolMonitor poolMonitor = new PoolMonitor(pool, runner, metrics, names);
+        VisibilityPolicy visibility =
+                new VisibilityPolicy(
+                        pool.accessControl().authenticator(), options.visitorVisibility(), names);
+        InFlightRequests openRequests = new InFlightRequests();
+        Server server =
+                buildServer(pool, options, runner, metrics, poolMonitor, visibility, openRequests);
         try {
             server.start().join();
-        } catch (CompletionException refused) {
-            watch.close();
+        } catch (CompletionException bindFailure) {
+            poolMonitor.close();
             runner.close();
             throw new GatewayException(
                     "The gateway cannot listen on %s:%d (%s). Stop what uses the port, or choose another."
-                            .formatted(options.host(), options.port(), reason(refused)),
-                    refused);
+                            .formatted(options.host(), options.port(), reason(bindFailure)),
+                    bindFailure);
         }
         String scheme = pool.transport().tls().isPresent() ? "https" : "http";
-        return new Gateway(server, runner, watch, open, options.host(), scheme);
+        return new Gateway(server, runner, poolMonitor, openRequests, options.host(), scheme);
     }
 
-    private static String reason(CompletionException refused) {
-        Throwable cause = refused.getCause();
-        return String.valueOf(cause == null ? refused.getMessage() : cause.getMessage());
+    private static String reason(CompletionException bindFailure) {
+        Throwable cause = bindFailure.getCause();
+        return String.valueOf(cause == null ? bindFailure.getMessage() : cause.getMessage());
     }
 
-    /** The TCP port it listens on. */
+    /** Returns the TCP port that the gateway listens on. */
     public int port() {
-        // Not activeLocalPort(): that knows loopback and wildcard addresses only.
+        // Not activeLocalPort(), which only finds loopback and wildcard addresses.
         return Objects.requireNonNull(server.activePort()).localAddress().getPort();
     }
 
-    /** Its address for people and clients, without a slash at the end. */
+    /** Returns the gateway's base URL, without a trailing slash. */
     public String url() {
         String name = host.contains(":") ? "[" + host + "]" : host;
         return scheme + "://" + name + ":" + port();
     }
 
-    /** Generations running through it. */
+    /** Returns the number of running generations. */
     public int running() {
-        return runner.running();
+        return runner.runningCount();
     }
 
-    /** Requests that wait for room. */
+    /** Returns the number of requests that are queued for capacity. */
     public int waiting() {
-        return runner.waiting();
+        return runner.queuedCount();
     }
 
-    /** Takes no new requests, lets running generations end for a short while, and closes. */
+    /**
+     * Rejects new requests, gives running generations a short grace period, and stops the server.
+     */
     @Override
     public void close() {
-        watch.close();
+        poolMonitor.close();
         runner.close();
-        open.awaitAnswered(GatewayLimits.LAST_WORDS_MILLIS);
+        openRequests.awaitDrained(GatewayLimits.SHUTDOWN_FLUSH_MILLIS);
         try {
-            // The port and all connections are closed at once; the rest is threads going idle.
-            server.stop().get(GatewayLimits.CLOSE_MILLIS, TimeUnit.MILLISECONDS);
-        } catch (TimeoutException idle) {
+            // The port and all connections close immediately; the rest is waiting for threads to
+            // stop.
+            server.stop().get(GatewayLimits.CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
+        } catch (TimeoutException timeout) {
             LOG.debug("the server's threads are still stopping");
         } catch (ExecutionException failed) {
             LOG.warn("the server did not stop cleanly", failed.getCause());
@@ -161,15 +166,15 @@ public final class Gateway implements AutoCloseable {
         }
     }
 
-    private static Server build(
+    private static Server buildServer(
             GatewayPool pool,
             GatewayOptions options,
             GenerationRunner runner,
             GatewayMetrics metrics,
-            PoolMonitor watch,
-            VisibilityPolicy onlookers,
-            InFlightRequests open) {
-        List<InetSocketAddress> addresses = addresses(options.host(), options.port());
+            PoolMonitor poolMonitor,
+            VisibilityPolicy visibility,
+            InFlightRequests openRequests) {
+        List<InetSocketAddress> addresses = listenAddresses(options.host(), options.port());
         NodeTls tls = pool.transport().tls().orElse(null);
         ServerBuilder builder = Server.builder();
         addresses.forEach(tls == null ? builder::http : builder::https);
@@ -177,38 +182,38 @@ public final class Gateway implements AutoCloseable {
             builder.childChannelPipelineCustomizer(
                     pipeline -> pipeline.addFirst(new H2cUpgradeBlocker()));
         } else {
-            GatewayTls.encrypt(builder, tls, metrics::refusedPeer, pool.time());
+            GatewayTls.configure(builder, tls, metrics::recordRefusedPeer, pool.time());
         }
-        // In the global registry a second gateway of this process would be warned of.
+        // With the global registry, a second gateway in this process would trigger a warning.
         builder.meterRegistry(new SimpleMeterRegistry());
-        limit(builder, pool.time());
-        RateLimiter turnstile = new RateLimiter(pool);
-        ApiKeyAuthenticator doorkeeper = pool.gate().doorkeeper();
+        configureLimits(builder, pool.time());
+        RateLimiter rateLimiter = new RateLimiter(pool);
+        ApiKeyAuthenticator authenticator = pool.accessControl().authenticator();
         mountApi(
                 builder,
                 pool,
                 new CompletionDispatcher(
-                        runner, turnstile, metrics, options.tellRoutes(), onlookers),
+                        runner, rateLimiter, metrics, options.exposeRoutes(), visibility),
                 metrics,
-                onlookers);
-        mountPool(builder, new PoolRoutes(watch, onlookers));
-        AccountService desk = pool.gate().desk();
-        new AssemblyRoutes(desk, pool::invitation).services().forEach(builder::service);
-        new OperatorRoutes(desk, pool::status).services().forEach(builder::service);
+                visibility);
+        mountPool(builder, new PoolRoutes(poolMonitor, visibility));
+        AccountService accounts = pool.accessControl().accounts();
+        new AssemblyRoutes(accounts, pool::createJoinToken).services().forEach(builder::service);
+        new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
         MachineRoutes machine = new MachineRoutes(pool);
         machine.services().forEach(builder::service);
         builder.serverListener(ServerListener.builder().whenStopping(_ -> machine.close()).build());
-        builder.service(LedgerRoute.PATH, new LedgerRoute(desk, onlookers).service());
+        builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());
         mountGrpc(
                 builder,
                 pool,
                 metrics,
-                new GenerationService(runner, metrics, doorkeeper, turnstile));
+                new GenerationService(runner, metrics, authenticator, rateLimiter));
         builder.errorHandler(new HttpErrorHandler());
-        builder.decorator(inner -> new AuthFilter(doorkeeper, inner));
-        builder.decorator(metrics::measuredRequest);
+        builder.decorator(inner -> new AuthFilter(authenticator, inner));
+        builder.decorator(metrics::serveAndMeasure);
         builder.decorator(RequestIds::new);
-        builder.decorator(open::counted);
+        builder.decorator(openRequests::serveAndCount);
         if (!options.corsOrigins().isEmpty()) {
             builder.decorator(cors(options.corsOrigins()));
         }
@@ -216,28 +221,28 @@ public final class Gateway implements AutoCloseable {
     }
 
     /**
-     * Where it listens. Many programs look for {@code localhost} at ::1 first, so whoever serves
-     * this machine serves there, too, unless the port is taken.
+     * Returns the addresses to bind. Many clients resolve {@code localhost} to ::1 first, so a
+     * loopback gateway also binds ::1, unless the port is taken there.
      */
-    private static List<InetSocketAddress> addresses(String host, int port) {
-        InetSocketAddress at = new InetSocketAddress(host, port);
+    private static List<InetSocketAddress> listenAddresses(String host, int port) {
+        InetSocketAddress primary = new InetSocketAddress(host, port);
         if (port == 0 || !List.of("127.0.0.1", "localhost").contains(host)) {
-            return List.of(at);
+            return List.of(primary);
         }
-        InetSocketAddress other = new InetSocketAddress(InetAddress.ofLiteral("::1"), port);
-        try (ServerSocket free = new ServerSocket()) {
-            free.bind(other);
-            return List.of(at, other);
+        InetSocketAddress ipv6Loopback = new InetSocketAddress(InetAddress.ofLiteral("::1"), port);
+        try (ServerSocket probe = new ServerSocket()) {
+            probe.bind(ipv6Loopback);
+            return List.of(primary, ipv6Loopback);
         } catch (IOException taken) {
-            LOG.debug("nothing can listen on {}", other, taken);
-            return List.of(at);
+            LOG.debug("nothing can listen on {}", ipv6Loopback, taken);
+            return List.of(primary);
         }
     }
 
-    private static void limit(ServerBuilder builder, Time time) {
+    private static void configureLimits(ServerBuilder builder, Time time) {
         builder.maxRequestLength(GatewayLimits.MAX_REQUEST_BYTES)
-                .requestTimeoutMillis(time.stretch(GatewayLimits.BODY_MILLIS))
-                .idleTimeoutMillis(time.stretch(GatewayLimits.IDLE_MILLIS))
+                .requestTimeoutMillis(time.stretch(GatewayLimits.BODY_TIMEOUT_MILLIS))
+                .idleTimeoutMillis(time.stretch(GatewayLimits.IDLE_TIMEOUT_MILLIS))
                 // Armeria also uses the interval as the timeout of a ping.
                 .pingIntervalMillis(time.stretch(GatewayLimits.HTTP2_PING_MILLIS))
                 .maxNumConnections(GatewayLimits.MAX_CONNECTIONS)
@@ -250,23 +255,23 @@ public final class Gateway implements AutoCloseable {
     private static void mountApi(
             ServerBuilder builder,
             GatewayPool pool,
-            CompletionDispatcher answering,
+            CompletionDispatcher inference,
             GatewayMetrics metrics,
-            VisibilityPolicy onlookers) {
-        PoolPages pages = new PoolPages(pool, answering.runner().models(), onlookers);
-        TokenizerClient heads = new TokenizerClient(answering.runner());
-        mountChats(builder, answering, heads);
+            VisibilityPolicy visibility) {
+        PoolPages pages = new PoolPages(pool, inference.runner().models(), visibility);
+        TokenizerClient heads = new TokenizerClient(inference.runner());
+        mountCompletions(builder, inference, heads);
         post(
                 builder,
                 "/v1/embeddings",
-                new EmbeddingService(answering, EmbeddingService.Format.OPENAI));
+                new EmbeddingService(inference, EmbeddingService.Format.OPENAI));
         get(builder, "/v1/models", (_, _) -> pages.models());
         get(builder, "/v1/models/{id}", (c, _) -> pages.model(String.valueOf(c.pathParam("id"))));
-        mountLlama(builder, pool, answering, heads);
+        mountLlama(builder, pool, inference, heads);
         PolicyPage policy = new PolicyPage(pool);
         get(builder, "/v1/policy", (_, _) -> policy.policy());
         get(builder, "/v1/usage", (context, _) -> policy.usage(context));
-        mountOllama(builder, pool, answering);
+        mountOllama(builder, pool, inference);
         get(builder, "/health", (_, _) -> pages.ready());
         get(builder, "/health/ready", (_, _) -> pages.ready());
         get(builder, "/health/live", (_, _) -> pages.live());
@@ -276,51 +281,55 @@ public final class Gateway implements AutoCloseable {
                 (_, _) ->
                         HttpResponse.of(
                                 MediaType.parse("text/plain; version=0.0.4; charset=utf-8"),
-                                metrics.page()));
+                                metrics.scrape()));
         get(builder, "/status", (context, _) -> pages.status(context));
         BrowserPages browser = new BrowserPages();
         get(
                 builder,
                 "/",
                 (context, _) ->
-                        BrowserPages.wanted(context) ? browser.page(context) : pages.welcome());
+                        BrowserPages.acceptsHtml(context)
+                                ? browser.page(context)
+                                : pages.welcome());
         get(builder, "/pool", (context, _) -> browser.page(context));
         get(builder, "/join", (context, _) -> browser.page(context));
         get(builder, "/together", (context, _) -> browser.page(context));
         get(builder, "/operate", (context, _) -> browser.page(context));
-        get(builder, BrowserPages.FILES, (context, _) -> browser.file(context));
+        get(builder, BrowserPages.ASSET_PATH, (context, _) -> browser.file(context));
         builder.serviceUnder(
                 "/",
                 (context, _) ->
                         ApiDialect.of(context.path())
-                                .plain(404, HttpErrorHandler.NOTHING_HERE, "unknown_path"));
+                                .httpError(
+                                        404, HttpErrorHandler.NOT_FOUND_MESSAGE, "unknown_path"));
     }
 
-    /** Whatever goes on from messages or a text, and counts their tokens. */
-    private static void mountChats(
-            ServerBuilder builder, CompletionDispatcher answering, TokenizerClient heads) {
-        ResumableStreamRegistry shelf = new ResumableStreamRegistry(answering.runner().timer());
-        CompletionService chats = new CompletionService(answering, shelf, true);
+    /** Mounts the chat and text completion endpoints and their token counting. */
+    private static void mountCompletions(
+            ServerBuilder builder, CompletionDispatcher inference, TokenizerClient heads) {
+        ResumableStreamRegistry resumableStreams =
+                new ResumableStreamRegistry(inference.runner().timer());
+        CompletionService chats = new CompletionService(inference, resumableStreams, true);
         post(builder, "/v1/chat/completions", chats);
         post(
                 builder,
                 "/v1/chat/completions/input_tokens",
-                new TokenCountService(answering, heads, chats::counted, ""));
-        post(builder, "/v1/completions", new CompletionService(answering, shelf, false));
-        ResponsesService responses = new ResponsesService(answering);
+                new TokenCountService(inference, heads, chats::requestToCount, ""));
+        post(builder, "/v1/completions", new CompletionService(inference, resumableStreams, false));
+        ResponsesService responses = new ResponsesService(inference);
         post(builder, "/v1/responses", responses);
         post(
                 builder,
                 "/v1/responses/input_tokens",
                 new TokenCountService(
-                        answering, heads, responses::counted, "response.input_tokens"));
-        add(builder, "/v1/responses/{id}", responses::kept);
-        AnthropicService messages = new AnthropicService(answering);
+                        inference, heads, responses::requestToCount, "response.input_tokens"));
+        add(builder, "/v1/responses/{id}", responses::serveStored);
+        AnthropicService messages = new AnthropicService(inference);
         post(builder, "/v1/messages", messages);
         post(
                 builder,
                 "/v1/messages/count_tokens",
-                new TokenCountService(answering, heads, messages::counted, ""));
+                new TokenCountService(inference, heads, messages::requestToCount, ""));
     }
 
     private static void mountPool(ServerBuilder builder, PoolRoutes routes) {
@@ -329,55 +338,57 @@ public final class Gateway implements AutoCloseable {
         get(builder, PoolRoutes.EVENTS, (context, _) -> routes.events(context));
     }
 
-    /** What llama-server has beside OpenAI's API. */
+    /** Mounts llama-server's endpoints beyond the OpenAI API. */
     private static void mountLlama(
             ServerBuilder builder,
             GatewayPool pool,
-            CompletionDispatcher answering,
+            CompletionDispatcher inference,
             TokenizerClient heads) {
         post(
                 builder,
                 "/tokenize",
-                new TokenizerService(pool, answering, heads, TokenizerService.Operation.CUT));
+                new TokenizerService(pool, inference, heads, TokenizerService.Operation.TOKENIZE));
         post(
                 builder,
                 "/detokenize",
-                new TokenizerService(pool, answering, heads, TokenizerService.Operation.JOIN));
+                new TokenizerService(
+                        pool, inference, heads, TokenizerService.Operation.DETOKENIZE));
         post(
                 builder,
                 "/apply-template",
-                new TokenizerService(pool, answering, heads, TokenizerService.Operation.TEMPLATE));
-        post(builder, "/embedding", new EmbeddingService(answering, EmbeddingService.Format.LLAMA));
-        LlamaServerService llama = new LlamaServerService(pool, answering);
+                new TokenizerService(
+                        pool, inference, heads, TokenizerService.Operation.APPLY_TEMPLATE));
+        post(builder, "/embedding", new EmbeddingService(inference, EmbeddingService.Format.LLAMA));
+        LlamaServerService llama = new LlamaServerService(pool, inference);
         post(builder, "/completion", llama);
         post(builder, LlamaServerService.INFILL, llama);
-        RerankService.PATHS.forEach(path -> post(builder, path, new RerankService(answering)));
-        // lm-evaluation-harness looks for this before it asks for tokens
+        RerankService.PATHS.forEach(path -> post(builder, path, new RerankService(inference)));
+        // lm-evaluation-harness checks for this before it tokenizes
         get(builder, "/tokenizer_info", (_, _) -> Json.response(200, Json.object()));
         get(builder, "/props", (context, _) -> llama.properties(context));
     }
 
     private static void mountOllama(
-            ServerBuilder builder, GatewayPool pool, CompletionDispatcher answering) {
-        post(builder, "/api/chat", new OllamaService(answering, OllamaService.Operation.CHAT));
+            ServerBuilder builder, GatewayPool pool, CompletionDispatcher inference) {
+        post(builder, "/api/chat", new OllamaService(inference, OllamaService.Operation.CHAT));
         post(
                 builder,
                 "/api/generate",
-                new OllamaService(answering, OllamaService.Operation.GENERATE));
+                new OllamaService(inference, OllamaService.Operation.GENERATE));
         post(
                 builder,
                 "/api/embed",
-                new EmbeddingService(answering, EmbeddingService.Format.OLLAMA));
+                new EmbeddingService(inference, EmbeddingService.Format.OLLAMA));
         post(
                 builder,
                 "/api/embeddings",
-                new EmbeddingService(answering, EmbeddingService.Format.OLLAMA_ONE));
-        post(builder, "/api/show", new OllamaService(answering, OllamaService.Operation.SHOW));
-        post(builder, "/api/pull", new OllamaService(answering, OllamaService.Operation.PULL));
+                new EmbeddingService(inference, EmbeddingService.Format.OLLAMA_LEGACY));
+        post(builder, "/api/show", new OllamaService(inference, OllamaService.Operation.SHOW));
+        post(builder, "/api/pull", new OllamaService(inference, OllamaService.Operation.PULL));
         get(builder, "/api/tags", (_, _) -> OllamaModels.tags(pool));
-        get(builder, "/api/ps", (_, _) -> OllamaModels.loaded(pool));
+        get(builder, "/api/ps", (_, _) -> OllamaModels.running(pool));
         get(builder, "/api/version", (_, _) -> OllamaModels.version());
-        builder.serviceUnder("/api", (_, _) -> OllamaModels.nothingHere());
+        builder.serviceUnder("/api", (_, _) -> OllamaModels.unsupported());
     }
 
     private static void get(ServerBuilder builder, String path, HttpService service) {
@@ -389,11 +400,12 @@ public final class Gateway implements AutoCloseable {
     }
 
     private static void add(ServerBuilder builder, String path, HttpService service) {
-        ApiPaths.all(path).forEach(one -> builder.service(one, service));
+        ApiPaths.aliases(path).forEach(alias -> builder.service(alias, service));
     }
 
     /**
-     * Streams of workers live as long as the workers: no time limit, no limit on a whole stream.
+     * Workers' streams last as long as the workers, so they have no timeout and no total size
+     * limit.
      */
     private static void mountGrpc(
             ServerBuilder builder,
@@ -403,11 +415,13 @@ public final class Gateway implements AutoCloseable {
         GrpcServiceBuilder services = GrpcService.builder();
         pool.transport()
                 .tls()
-                .ifPresent(tls -> services.intercept(GatewayTls.gate(tls, metrics::refusedPeer)));
+                .ifPresent(tls ->
+                        services.intercept(
+                                GatewayTls.createPeerGate(tls, metrics::recordRefusedPeer)));
         GrpcService grpc =
                 services.addServices(pool.services())
                         .addService(generation)
-                        .addService(new AccountsGrpcService(pool.gate(), pool::status))
+                        .addService(new AccountsGrpcService(pool.accessControl(), pool::status))
                         .supportedSerializationFormats(GrpcSerializationFormats.PROTO)
                         .maxRequestMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)
                         .maxResponseMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
-/** The gateway cannot start; the message is a sentence for the operator. */
+/** Thrown when the gateway cannot start. The message is written for the operator. */
 public final class GatewayException extends RuntimeException {
     public GatewayException(String message, Throwable cause) {
         super(message, cause);

@@ -24,8 +24,8 @@ import java.util.function.ToDoubleFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the gateway counts. Labels are routes, statuses and kinds of failure: few values, and
- * nothing that a caller wrote. Thread-safe.
+ * The gateway's Prometheus metrics. Labels are low-cardinality (HTTP routes, statuses, failure
+ * kinds) and never contain caller input. Thread-safe.
  */
 final class GatewayMetrics {
     private static final Duration[] FIRST_TOKEN_BUCKETS =
@@ -54,7 +54,7 @@ final class GatewayMetrics {
                     .description(
                             "Connections and calls refused since who made them showed no right certificate")
                     .register(registry);
-    private final LongAdder answered = new LongAdder();
+    private final LongAdder completed = new LongAdder();
     private final Timer firstToken =
             Timer.builder("sahkar.generation.first.token")
                     .description("From a request to its first token")
@@ -66,10 +66,10 @@ final class GatewayMetrics {
                     .serviceLevelObjectives(NEXT_TOKEN_BUCKETS)
                     .register(registry);
 
-    /** Does nothing unless OpenTelemetry's agent is there. */
+    /** A no-op unless the OpenTelemetry agent is loaded. */
     private static final Tracer TRACER = GlobalOpenTelemetry.getTracer("coop.sahkar.gateway");
 
-    /** OpenTelemetry's names for what generative models do; what is asked is the operation. */
+    /** Attribute names from OpenTelemetry's generative AI conventions. */
     private static final String OPERATION = "gen_ai.operation.name";
 
     private static final String MODEL = "gen_ai.response.model";
@@ -78,65 +78,66 @@ final class GatewayMetrics {
 
     GatewayMetrics(GatewayPool pool, GenerationRunner runner) {
         this.time = pool.time();
-        Gauge.builder("sahkar.generations.running", runner, GenerationRunner::running)
+        Gauge.builder("sahkar.generations.running", runner, GenerationRunner::runningCount)
                 .description("Generations running through this coordinator")
                 .register(registry);
-        Gauge.builder("sahkar.generations.waiting", runner, GenerationRunner::waiting)
+        Gauge.builder("sahkar.generations.waiting", runner, GenerationRunner::queuedCount)
                 .description("Requests that wait at this coordinator for room")
                 .register(registry);
-        countAudits(pool.audits());
+        registerAuditCounters(pool.auditCounts());
         registry.getPrometheusRegistry().register(() -> PoolMetrics.of(pool));
     }
 
-    private void countAudits(AuditCounts audits) {
-        audited("agreed", audits, AuditCounts::agreed);
-        audited("outvoted", audits, AuditCounts::outvoted);
-        audited("open", audits, AuditCounts::open);
+    private void registerAuditCounters(AuditCounts audits) {
+        registerAuditCounter("agreed", audits, AuditCounts::agreed);
+        registerAuditCounter("outvoted", audits, AuditCounts::outvoted);
+        registerAuditCounter("open", audits, AuditCounts::inconclusive);
     }
 
-    private void audited(String outcome, AuditCounts audits, ToDoubleFunction<AuditCounts> count) {
+    private void registerAuditCounter(
+            String outcome, AuditCounts audits, ToDoubleFunction<AuditCounts> count) {
         FunctionCounter.builder("sahkar.audits", audits, count)
                 .description("Trials of workers, by what they came to, while this one led")
                 .tag("outcome", outcome)
                 .register(registry);
     }
 
-    /** A call was refused since its caller may not make it. */
-    void refusedPeer() {
+    /** Counts a call rejected because its peer is not authorized. */
+    void recordRefusedPeer() {
         refusedPeers.increment();
     }
 
-    /** Generations that ended, however they did. */
-    long answered() {
-        return answered.sum();
+    /** Returns the number of ended generations, whatever their outcome. */
+    long completed() {
+        return completed.sum();
     }
 
-    /** Tokens generated and passed to readers. */
-    long tokens() {
+    /** Returns the number of tokens delivered to clients. */
+    long completionTokenCount() {
         return (long) completionTokens.count();
     }
 
-    /** The page for Prometheus. */
-    String page() {
+    /** Returns the metrics in the Prometheus text format. */
+    String scrape() {
         return registry.scrape();
     }
 
-    /** Passes a request on and counts it when it is answered. */
-    HttpResponse measuredRequest(
+    /** Delegates a request and records its status and duration. */
+    HttpResponse serveAndMeasure(
             HttpService delegate, ServiceRequestContext context, HttpRequest request)
             throws Exception {
         var _ =
                 context.log()
                         .whenComplete()
                         .thenAccept(log ->
-                                answered(
+                                completed(
                                         context.config().route().patternString(),
                                         log.responseStatus().code(),
                                         log.totalDurationNanos()));
         return delegate.serve(context, request);
     }
 
-    private void answered(String route, int status, long nanos) {
+    private void completed(String route, int status, long nanos) {
         Timer.builder("sahkar.http.requests")
                 .description("HTTP requests by route and status")
                 .tag("route", route)
@@ -146,11 +147,11 @@ final class GatewayMetrics {
                 .record(nanos, TimeUnit.NANOSECONDS);
     }
 
-    /** Lets a listener's generation be measured. */
-    GenerationListener measured(GenerateRequest request, GenerationListener reader) {
+    /** Wraps a listener to record metrics and a trace for its generation. */
+    GenerationListener measured(GenerateRequest request, GenerationListener listener) {
         String operation = operation(request);
         return new MeasuredListener(
-                operation, new TracedGeneration(TRACER, operation, request, reader));
+                operation, new TracedGeneration(TRACER, operation, request, listener));
     }
 
     private static String operation(GenerateRequest request) {
@@ -160,16 +161,16 @@ final class GatewayMetrics {
         return request.hasChat() ? "chat" : "text_completion";
     }
 
-    private Timer timer(String name, String what, Duration[] buckets, String... tags) {
+    private Timer timer(String name, String description, Duration[] buckets, String... tags) {
         return Timer.builder(name)
-                .description(what)
+                .description(description)
                 .tags(PROVIDER, SAHKAR)
                 .tags(tags)
                 .serviceLevelObjectives(buckets)
                 .register(registry);
     }
 
-    private void used(String operation, String model, String type, int tokens) {
+    private void recordUsage(String operation, String model, String type, int tokens) {
         DistributionSummary.builder("gen_ai.client.token.usage")
                 .description("Tokens of one operation, as its caller is told")
                 .tags(PROVIDER, SAHKAR, OPERATION, operation, MODEL, model)
@@ -179,8 +180,8 @@ final class GatewayMetrics {
                 .record(tokens);
     }
 
-    private void ended(String outcome) {
-        answered.increment();
+    private void recordOutcome(String outcome) {
+        completed.increment();
         Counter.builder("sahkar.generations.ended")
                 .description("Generations by outcome")
                 .tag("outcome", outcome)
@@ -196,52 +197,55 @@ final class GatewayMetrics {
         return durations;
     }
 
-    /** Looks at the clock. */
+    /** Records the latency, token counts and outcome of one generation. */
     private final class MeasuredListener extends ForwardingListener {
         private final String operation;
-        private final long beganNanos = time.nanoTime();
+        private final long startNanos = time.nanoTime();
         private String model = "";
         private @Nullable Timer perToken;
         private long lastNanos;
 
-        MeasuredListener(String operation, GenerationListener reader) {
-            super(reader);
+        MeasuredListener(String operation, GenerationListener listener) {
+            super(listener);
             this.operation = operation;
         }
 
         @Override
-        public void event(GenerationEvent event) {
+        public void onEvent(GenerationEvent event) {
             switch (event.getEventCase()) {
-                case DELTA -> tokens(event.getDelta().getTokensCount());
+                case DELTA -> recordTokens(event.getDelta().getTokensCount());
                 case FINISHED -> {
                     promptTokens.increment(event.getFinished().getPromptTokens());
-                    ended("finished");
-                    used(operation, model, "input", event.getFinished().getPromptTokens());
-                    used(operation, model, "output", event.getFinished().getCompletionTokens());
-                    took("");
+                    recordOutcome("finished");
+                    recordUsage(operation, model, "input", event.getFinished().getPromptTokens());
+                    recordUsage(
+                            operation, model, "output", event.getFinished().getCompletionTokens());
+                    recordDuration("");
                 }
                 case FAILED -> {
                     String outcome = Problems.label(event.getFailed());
-                    ended(outcome);
-                    took(outcome);
+                    recordOutcome(outcome);
+                    recordDuration(outcome);
                 }
                 case STARTED -> model = event.getStarted().getModelId();
                 case PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
             }
-            super.event(event);
+            super.onEvent(event);
         }
 
         @Override
-        public void abandoned() {
-            ended("abandoned");
-            took("abandoned");
-            super.abandoned();
+        public void onAbandoned() {
+            recordOutcome("abandoned");
+            recordDuration("abandoned");
+            super.onAbandoned();
         }
 
         /**
-         * @param error why it failed; empty if it did not
+         * Records the request's duration.
+         *
+         * @param error the failure label; empty on success
          */
-        private void took(String error) {
+        private void recordDuration(String error) {
             timer(
                             "gen_ai.server.request.duration",
                             "From a request to the end of its answer",
@@ -252,38 +256,38 @@ final class GatewayMetrics {
                             model,
                             "error.type",
                             error)
-                    .record(time.nanoTime() - beganNanos, TimeUnit.NANOSECONDS);
+                    .record(time.nanoTime() - startNanos, TimeUnit.NANOSECONDS);
         }
 
-        private Timer timed(String name, String what, Duration[] buckets) {
-            return timer(name, what, buckets, OPERATION, operation, MODEL, model);
+        private Timer generationTimer(String name, String description, Duration[] buckets) {
+            return timer(name, description, buckets, OPERATION, operation, MODEL, model);
         }
 
-        private void tokens(int count) {
+        private void recordTokens(int count) {
             if (count == 0) {
                 return;
             }
             long now = time.nanoTime();
             completionTokens.increment(count);
             if (lastNanos == 0) {
-                firstToken.record(now - beganNanos, TimeUnit.NANOSECONDS);
-                timed(
+                firstToken.record(now - startNanos, TimeUnit.NANOSECONDS);
+                generationTimer(
                                 "gen_ai.server.time_to_first_token",
                                 "From a request to its first token",
                                 FIRST_TOKEN_BUCKETS)
-                        .record(now - beganNanos, TimeUnit.NANOSECONDS);
+                        .record(now - startNanos, TimeUnit.NANOSECONDS);
             } else {
                 nextToken.record((now - lastNanos) / count, TimeUnit.NANOSECONDS);
-                Timer each = perToken;
-                if (each == null) {
-                    each =
-                            timed(
+                Timer perTokenTimer = perToken;
+                if (perTokenTimer == null) {
+                    perTokenTimer =
+                            generationTimer(
                                     "gen_ai.server.time_per_output_token",
                                     "Between the tokens of one answer",
                                     NEXT_TOKEN_BUCKETS);
-                    perToken = each;
+                    perToken = perTokenTimer;
                 }
-                each.record((now - lastNanos) / count, TimeUnit.NANOSECONDS);
+                perTokenTimer.record((now - lastNanos) / count, TimeUnit.NANOSECONDS);
             }
             lastNanos = now;
         }

@@ -5,29 +5,27 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * How a gateway is set up.
+ * The configuration of a gateway.
  *
- * @param host address to listen on; loopback unless the operator says otherwise
- * @param port TCP port; 0 picks a free one
- * @param corsOrigins origins whose pages may call the API from a browser; "*" for all, none for
- *     none
- * @param tellRoutes whether answers carry headers that say their route and latency
- * @param patience how long it waits
- * @param aliases models of the pool by what else callers call them; {@code *} stands for anything
- * @param visitors what who shows no key may see of the pool
+ * @param host the address to listen on; loopback by default
+ * @param port the TCP port; 0 picks a free one
+ * @param corsOrigins the origins allowed by CORS; "*" for all, empty for none
+ * @param exposeRoutes whether responses carry route and latency headers
+ * @param timeouts the generation timeouts
+ * @param aliases maps alias patterns to models of the pool; {@code *} is a wildcard
+ * @param visitorVisibility what callers without an API key may see of the pool
  */
 public record GatewayOptions(
         String host,
         int port,
         List<String> corsOrigins,
-        boolean tellRoutes,
-        GatewayTimeouts patience,
+        boolean exposeRoutes,
+        GatewayTimeouts timeouts,
         Map<String, String> aliases,
-        PageVisibility visitors) {
-    /** Where a gateway listens if nobody says otherwise. */
+        PageVisibility visitorVisibility) {
     public static final int DEFAULT_PORT = 7311;
 
-    /** Every origin. */
+    /** The CORS wildcard. */
     public static final String ANY_ORIGIN = "*";
 
     public GatewayOptions {
@@ -37,7 +35,7 @@ public record GatewayOptions(
         corsOrigins = List.copyOf(corsOrigins);
     }
 
-    /** Loopback, the default port, open to browsers, routes told. */
+    /** Returns the defaults: loopback, the default port, any CORS origin, routes exposed. */
     public static GatewayOptions defaults() {
         return new GatewayOptions(
                 "127.0.0.1",
@@ -49,34 +47,33 @@ public record GatewayOptions(
                 PageVisibility.POOL);
     }
 
-    /** The same at another address. */
-    public GatewayOptions at(String otherHost, int otherPort) {
+    public GatewayOptions withAddress(String newHost, int newPort) {
         return new GatewayOptions(
-                otherHost, otherPort, corsOrigins, tellRoutes, patience, aliases, visitors);
+                newHost, newPort, corsOrigins, exposeRoutes, timeouts, aliases, visitorVisibility);
     }
 
-    /** The same for pages of these origins. */
     public GatewayOptions withCors(List<String> origins) {
-        return new GatewayOptions(host, port, origins, tellRoutes, patience, aliases, visitors);
+        return new GatewayOptions(
+                host, port, origins, exposeRoutes, timeouts, aliases, visitorVisibility);
     }
 
-    /** The same with another patience. */
-    GatewayOptions with(GatewayTimeouts other) {
-        return new GatewayOptions(host, port, corsOrigins, tellRoutes, other, aliases, visitors);
+    GatewayOptions withTimeouts(GatewayTimeouts newTimeouts) {
+        return new GatewayOptions(
+                host, port, corsOrigins, exposeRoutes, newTimeouts, aliases, visitorVisibility);
     }
 
-    /** The same with or without headers that tell routes. */
-    public GatewayOptions withRoutesTold(boolean told) {
-        return new GatewayOptions(host, port, corsOrigins, told, patience, aliases, visitors);
+    public GatewayOptions withExposeRoutes(boolean expose) {
+        return new GatewayOptions(
+                host, port, corsOrigins, expose, timeouts, aliases, visitorVisibility);
     }
 
-    /** The same with other names for models. */
-    public GatewayOptions withAliases(Map<String, String> names) {
-        return new GatewayOptions(host, port, corsOrigins, tellRoutes, patience, names, visitors);
+    public GatewayOptions withAliases(Map<String, String> newAliases) {
+        return new GatewayOptions(
+                host, port, corsOrigins, exposeRoutes, timeouts, newAliases, visitorVisibility);
     }
 
-    /** The same with visitors who see more or less. */
-    public GatewayOptions withVisitors(PageVisibility sight) {
-        return new GatewayOptions(host, port, corsOrigins, tellRoutes, patience, aliases, sight);
+    public GatewayOptions withVisitorVisibility(PageVisibility visibility) {
+        return new GatewayOptions(
+                host, port, corsOrigins, exposeRoutes, timeouts, aliases, visibility);
     }
 }

@@ -23,30 +23,30 @@ import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the gateway needs of a coordinator. Methods answer from memory, without waiting, unless they
- * say more.
+ * The gateway's view of its coordinator. Methods return from memory without blocking, unless
+ * documented otherwise.
  */
 public interface GatewayPool {
     /** The coordinator's clock and timeout factor. */
     Time time();
 
-    /** Draws routes. */
+    /** Selects routes for new requests. */
     RouteSelector routes();
 
-    /** Who may ask, and how much. */
-    AccessControl gate();
+    /** Authenticates callers and tracks their rate limits. */
+    AccessControl accessControl();
 
-    /** Draws the next routes of running generations. */
+    /** Selects replacement routes for running generations. */
     RouteRepairer repairs();
 
-    /** Is told of the repairs that the gateway itself begins, and of those that worked. */
+    /** Records the repairs that the gateway starts, and those that succeed. */
     RepairTracker repairLog();
 
-    /** Who pays for callers, whose turn weighs how much, and where use is counted. */
+    /** Resolves payers and queue weights, and records usage. */
     UsageService usage();
 
-    /** What audits came to. */
-    default AuditCounts audits() {
+    /** Counts of audit outcomes. */
+    default AuditCounts auditCounts() {
         return new AuditCounts();
     }
 
@@ -60,114 +60,117 @@ public interface GatewayPool {
     List<ModelStatus> models();
 
     /**
-     * The models that {@code idOrName} can mean: none, one, or several of the same name. Ollama's
-     * clients put a tag behind it.
+     * Returns the models that match {@code idOrName}: none, one, or several with the same name. A
+     * tag appended by Ollama clients is ignored.
      */
     default List<ModelStatus> modelsNamed(String idOrName) {
         List<ModelStatus> all = models();
         List<ModelStatus> exact =
                 all.stream().filter(model -> model.getModelId().equals(idOrName)).toList();
-        String name = ModelNames.bare(idOrName);
+        String name = ModelNames.stripLatestTag(idOrName);
         return exact.isEmpty()
                 ? all.stream().filter(model -> model.getName().equals(name)).toList()
                 : exact;
     }
 
-    /** How the pool fares. */
     PoolStatus status();
 
-    /** Whether the coordinator knows a leader and has applied what was committed. */
-    boolean ready();
+    /** True if the coordinator knows a leader and has applied all committed entries. */
+    boolean isReady();
 
-    /** Room on the disk that its state is written to; empty where none is. */
+    /** Free space on the disk that holds the coordinator's state; empty if it has no disk state. */
     default OptionalLong freeDiskBytes() {
         return OptionalLong.empty();
     }
 
-    /** How this process speaks with workers, and who may speak with it. */
+    /** How this process connects to workers and authenticates peers. */
     default Transport transport() {
         return Transport.OPEN;
     }
 
     /**
-     * A token, in one line, with which one worker joins; waits for the log.
+     * Creates a one-line join token for one worker. Blocks on the Raft log.
      *
-     * @throws IllegalArgumentException where none is needed
+     * @throws IllegalArgumentException if the pool needs no join tokens
      */
-    default String invitation(int minutes) {
+    default String createJoinToken(int minutes) {
         throw new IllegalArgumentException(
                 "This pool has no certificates: a machine joins it without a token.");
     }
 
-    /** What operators have its machine do. */
-    default OperatorTools tools() {
+    /** The actions that operators can run on the coordinator's machine. */
+    default OperatorTools operatorTools() {
         return OperatorTools.NONE;
     }
 
     /** The coordinator's own gRPC services, served beside the gateway's. */
     List<BindableService> services();
 
-    /** Where this process reaches a worker that its coordinator relays to; empty for any other. */
-    default Optional<InetSocketAddress> relayDoor(String workerId) {
+    /**
+     * Returns the local address of a worker relayed by this coordinator; empty for other workers.
+     */
+    default Optional<InetSocketAddress> relayAddress(String workerId) {
         return Optional.empty();
     }
 
     /**
-     * The ticket of a session that some coordinator of the pool has signed, also one that expired
-     * not too long ago; null if nobody has.
+     * Returns the ticket if a coordinator of the pool signed it, even if it expired recently;
+     * otherwise null.
      */
-    default @Nullable Ticket ticketOf(SignedTicket signed) {
+    default @Nullable Ticket verifyTicket(SignedTicket signed) {
         return null;
     }
 
-    /** Signs a ticket for whoever goes on with its session; null where nobody can sign. */
-    default @Nullable SealedTicket seal(Ticket ticket) {
+    /** Signs a ticket for resuming its session; null if no signing key is available. */
+    default @Nullable SealedTicket signTicket(Ticket ticket) {
         return null;
     }
 
-    /** Where the pool's coordinators are reached, {@code host:port}. */
+    /** The addresses of the pool's coordinators, as {@code host:port}. */
     default List<String> coordinators() {
         return List.of();
     }
 
     /**
-     * Whether workers of a model have not been heard of since this coordinator started, a moment
-     * ago: they are likely to serve on.
+     * True if this coordinator has just started and the model's workers, which are probably still
+     * serving, have not reported yet.
      *
-     * @param model its id, or a name that only one model has
+     * @param model the model's id or unique name
      */
-    default boolean awaitsWorkers(String model) {
+    default boolean isAwaitingWorkers(String model) {
         return false;
     }
 
     /**
-     * Unix time from which a model is withdrawn, in milliseconds; 0 when it stays.
+     * Returns the Unix time in milliseconds at which a model is withdrawn; 0 if none is scheduled.
      *
-     * @param model its id, or a name that only one model has
+     * @param model the model's id or unique name
      */
-    default long goneAtMillis(String model) {
+    default long sunsetAtMillis(String model) {
         return 0;
     }
 
-    /** Most generations that may run through this gateway at once. */
+    /** The maximum number of generations running through this gateway. */
     int maxConcurrentGenerations();
 
-    /** Most requests that may wait for room at once. */
+    /** The maximum number of requests in the admission queue. */
     int maxWaitingGenerations();
 
-    /** How long a request may wait for room. */
+    /** How long a request may wait in the admission queue. */
     int maxWaitMillis();
 
-    /** Most tokens of an answer whose caller set no length. */
-    int defaultAnswerTokens();
-
-    /** How long workers may keep a finished chat for its next turn; 0: not at all. */
-    int restingSessionMillis();
+    /** The completion token limit for requests that set none. */
+    int defaultMaxTokens();
 
     /**
-     * Most tokens, prompt and answer together, that a session of a model may hold.
+     * How long workers may cache a finished chat's session for its next turn; 0 disables caching.
+     */
+    int sessionCacheMillis();
+
+    /**
+     * Returns the maximum number of prompt and completion tokens in a session.
      *
-     * @param model its id, or a name that only one model has
+     * @param model the model's id or unique name
      * @return 0 if there is no such model
      */
     int contextLength(String model);

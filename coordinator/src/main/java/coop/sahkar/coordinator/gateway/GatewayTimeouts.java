@@ -3,49 +3,49 @@ package coop.sahkar.coordinator.gateway;
 import coop.sahkar.proto.time.Time;
 
 /**
- * How long the gateway waits in a generation before it acts. All in milliseconds.
+ * The timeouts and intervals of a generation, in milliseconds.
  *
- * @param firstTokenMillis most silence of a head before its first token; a report of prefill
- *     progress breaks it
- * @param nextTokenMillis most silence of a head between tokens
- * @param slowReaderMillis a reader that takes nothing for this long is hung up on
- * @param spareMillis after a lost worker, how long to look for another route
- * @param healingMillis the same while the pool is on its way to serve the model again
- * @param returnMillis a lost worker is avoided for this long; then it may have come back
- * @param pauseMillis first pause between two looks for a route; doubled each time, up to 1 s
- * @param pingMillis silence on an event stream after which a comment is sent
- * @param headersMillis an event stream begins within this, even if no head has answered yet; errors
- *     after it can no longer set the HTTP status
- * @param drainMillis when the gateway closes, how long running generations may go on
+ * @param firstTokenMillis how long a head may be silent before its first token; prefill progress
+ *     resets it
+ * @param nextTokenMillis how long a head may be silent between tokens
+ * @param slowClientMillis a client that reads nothing for this long is disconnected
+ * @param rerouteMillis how long to look for another route after losing a worker
+ * @param recoveryMillis replaces that timeout while the pool is restoring the model's coverage
+ * @param avoidWorkerMillis how long a lost worker is avoided; it may be back afterwards
+ * @param backoffMillis the initial backoff between routing attempts; doubles up to 1 s
+ * @param pingMillis the idle time on an event stream after which a ping is sent
+ * @param headersMillis an event stream starts within this even if no head has responded; later
+ *     errors cannot set the HTTP status
+ * @param drainMillis how long running generations may continue during shutdown
  */
 public record GatewayTimeouts(
         int firstTokenMillis,
         int nextTokenMillis,
-        int slowReaderMillis,
-        int spareMillis,
-        int healingMillis,
-        int returnMillis,
-        int pauseMillis,
+        int slowClientMillis,
+        int rerouteMillis,
+        int recoveryMillis,
+        int avoidWorkerMillis,
+        int backoffMillis,
         int pingMillis,
         int headersMillis,
         int drainMillis) {
 
-    /** What suits people. */
+    /** Defaults for interactive use. */
     public static final GatewayTimeouts DEFAULT =
             new GatewayTimeouts(
                     60_000, 30_000, 60_000, 10_000, 60_000, 5_000, 100, 5_000, 5_000, 5_000);
 
-    private static final int MOST_SUSPICION_MILLIS = 2_000;
-    private static final int MOST_TICK_MILLIS = 100;
+    private static final int MAX_SUSPICION_MILLIS = 2_000;
+    private static final int MAX_TICK_MILLIS = 100;
 
     public GatewayTimeouts {
         if (firstTokenMillis < 1
                 || nextTokenMillis < 1
-                || slowReaderMillis < 1
-                || spareMillis < 0
-                || healingMillis < spareMillis
-                || returnMillis < 0
-                || pauseMillis < 1
+                || slowClientMillis < 1
+                || rerouteMillis < 0
+                || recoveryMillis < rerouteMillis
+                || avoidWorkerMillis < 0
+                || backoffMillis < 1
                 || pingMillis < 1
                 || headersMillis < 1
                 || drainMillis < 0) {
@@ -53,53 +53,53 @@ public record GatewayTimeouts(
         }
     }
 
-    /** The same for a reader who wants to hear sooner that it waits. */
-    GatewayTimeouts withPings(int pings, int headers) {
+    /** Returns a copy with another ping interval and header delay. */
+    GatewayTimeouts withPings(int newPingMillis, int newHeadersMillis) {
         return new GatewayTimeouts(
                 firstTokenMillis,
                 nextTokenMillis,
-                slowReaderMillis,
-                spareMillis,
-                healingMillis,
-                returnMillis,
-                pauseMillis,
-                pings,
-                headers,
+                slowClientMillis,
+                rerouteMillis,
+                recoveryMillis,
+                avoidWorkerMillis,
+                backoffMillis,
+                newPingMillis,
+                newHeadersMillis,
                 drainMillis);
     }
 
     /**
      * Applies the timeout factor to the timeouts after which a head or a client counts as failed.
      */
-    GatewayTimeouts stretched(Time time) {
+    GatewayTimeouts scaled(Time time) {
         return new GatewayTimeouts(
-                stretch(time, firstTokenMillis),
-                stretch(time, nextTokenMillis),
-                stretch(time, slowReaderMillis),
-                spareMillis,
-                healingMillis,
-                returnMillis,
-                pauseMillis,
+                scale(time, firstTokenMillis),
+                scale(time, nextTokenMillis),
+                scale(time, slowClientMillis),
+                rerouteMillis,
+                recoveryMillis,
+                avoidWorkerMillis,
+                backoffMillis,
                 pingMillis,
                 headersMillis,
                 drainMillis);
     }
 
-    private static int stretch(Time time, int millis) {
+    private static int scale(Time time, int millis) {
         return Math.clamp(time.stretch(millis), 1, Integer.MAX_VALUE);
     }
 
-    /** After this much silence the pool is asked whether the head is still there. */
+    /** After this much silence, the gateway checks whether the pool has lost the head. */
     public int suspicionMillis() {
-        return Math.min(MOST_SUSPICION_MILLIS, nextTokenMillis / 4);
+        return Math.min(MAX_SUSPICION_MILLIS, nextTokenMillis / 4);
     }
 
-    /** How often a running generation looks at the clock. */
+    /** The interval at which a running generation checks its timeouts. */
     int tickMillis() {
         int shortest =
                 Math.min(
                         Math.min(firstTokenMillis, nextTokenMillis),
-                        Math.min(slowReaderMillis, Math.min(pingMillis, headersMillis)));
-        return Math.clamp(shortest / 4, 10, MOST_TICK_MILLIS);
+                        Math.min(slowClientMillis, Math.min(pingMillis, headersMillis)));
+        return Math.clamp(shortest / 4, 10, MAX_TICK_MILLIS);
     }
 }

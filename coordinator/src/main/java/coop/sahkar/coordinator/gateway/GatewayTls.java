@@ -33,16 +33,19 @@ import javax.net.ssl.SSLSession;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The gateway's port, encrypted. Users show no certificate, and what they may call is open; what is
- * for nodes is for nodes with the right one.
+ * TLS for the gateway's port. Users need no client certificate for the public services; services
+ * for nodes require a certificate with the right role.
  */
 final class GatewayTls {
     private static final PeerRule PUBLISHERS = PeerRule.any(Role.CLIENT, Role.COORDINATOR);
 
     private GatewayTls() {}
 
-    /** Has a server show the coordinator's certificate, and look at those that are shown to it. */
-    static void encrypt(ServerBuilder builder, NodeTls tls, Runnable onRefusal, Time time) {
+    /**
+     * Configures a server to present the coordinator's certificate and to verify optional client
+     * certificates.
+     */
+    static void configure(ServerBuilder builder, NodeTls tls, Runnable onRefusal, Time time) {
         HalfOpen halfOpen = new HalfOpen();
         builder.childChannelPipelineCustomizer(
                 pipeline -> pipeline.addLast(new HandshakeLimiter(halfOpen, onRefusal, time)));
@@ -52,11 +55,16 @@ final class GatewayTls {
                         context.trustManager(tls.trust(PeerRule.MEMBER))
                                 .clientAuth(ClientAuth.OPTIONAL)
                                 .protocols(NodeTls.PROTOCOL)
-                                .sessionTimeout(1)); // who resumes is not looked at again
+                                .sessionTimeout(
+                                        1)); // a resumed session would skip certificate
+                                             // verification
     }
 
-    /** Who may call what. What is not named is for coordinators. */
-    static PeerGate gate(NodeTls tls, Runnable onRefusal) {
+    /**
+     * Returns the access rules per gRPC service and method. Anything not listed is for coordinators
+     * only.
+     */
+    static PeerGate createPeerGate(NodeTls tls, Runnable onRefusal) {
         return new PeerGate(
                 tls,
                 _ -> session(),
@@ -75,7 +83,7 @@ final class GatewayTls {
                         GenerationGrpc.SERVICE_NAME,
                         PoolGrpc.SERVICE_NAME,
                         LedgerGrpc.SERVICE_NAME,
-                        AccountsGrpc.SERVICE_NAME, // asks for an operator's key itself
+                        AccountsGrpc.SERVICE_NAME, // checks for an operator key itself
                         ClusterGrpc.getGroupMethod().getFullMethodName(),
                         ModelsGrpc.getListMethod().getFullMethodName(),
                         IdentityGrpc.getJoinMethod().getFullMethodName(),
@@ -89,14 +97,14 @@ final class GatewayTls {
         return context == null ? null : context.sslSession();
     }
 
-    /** Bytes of a whole request; 0 for no limit, as for streams of nodes. */
+    /** Returns the maximum total request size in bytes; 0 for unlimited, as for nodes' streams. */
     static long maxRequestLength(String path) {
         return path.startsWith("/" + IdentityGrpc.SERVICE_NAME + "/")
                 ? MembershipService.MAX_REQUEST_BYTES
                 : 0;
     }
 
-    /** One key manager as the factory that the server asks for. */
+    /** Wraps a single key manager in the factory that the server requires. */
     private static final class FixedKeyManagerFactory extends KeyManagerFactory {
         FixedKeyManagerFactory(KeyManager manager) {
             super(new FixedKeyManagerSpi(manager), null, "one");

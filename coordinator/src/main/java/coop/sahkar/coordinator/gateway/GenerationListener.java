@@ -3,25 +3,24 @@ package coop.sahkar.coordinator.gateway;
 import coop.sahkar.proto.v1.GenerationEvent;
 
 /**
- * Whoever reads a generation. Its methods are called one at a time and must not block. After {@link
- * #begun} an event comes for each {@link GenerationRun#next()}; the last one, finished or failed,
- * comes unasked.
+ * Receives the events of a generation. Calls are serialized and must not block. After {@link
+ * #onBegin}, one event arrives per {@link GenerationRun#requestNext()}; the final event, finished
+ * or failed, arrives without a request.
  */
 interface GenerationListener {
-    /** First call: the run to ask for events, or to cancel. */
-    void begun(GenerationRun run);
+    /** Called first, with the run from which to request events or to cancel. */
+    void onBegin(GenerationRun run);
 
-    /** Something happened. */
-    void event(GenerationEvent event);
+    void onEvent(GenerationEvent event);
 
     /**
-     * An event was asked for and has not come yet; said again and again while that is so.
+     * Called repeatedly while a requested event is outstanding.
      *
-     * @param millis how long ago it was asked for
-     * @param why in a sentence, where there is no route; else empty
+     * @param millis the time since the request
+     * @param reason the reason why there is no route; otherwise empty
      */
-    void waiting(long millis, String why);
+    void onWaiting(long millis, String reason);
 
-    /** The reader hung up before the end; nothing follows. */
-    default void abandoned() {}
+    /** The client disconnected before the end; no calls follow. */
+    default void onAbandoned() {}
 }

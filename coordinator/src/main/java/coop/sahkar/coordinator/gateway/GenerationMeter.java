@@ -9,50 +9,51 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Counts what one generation delivers. A head may say that it goes on along another route; its
- * stages earn by that if a coordinator has signed the route. Owned by one thread.
+ * Meters the tokens that one generation delivers. A head may report a new route; its stages earn
+ * credit only if a coordinator signed it. Confined to one thread.
  */
 final class GenerationMeter {
-    private final UsageService desk;
+    private final UsageService usage;
     private final UsageMeter meter;
-    private int heardBefore;
+    private int alreadyBilledTokens;
     private @Nullable Ticket route;
 
     /**
-     * What a generation that goes on here had delivered elsewhere, its prompt too, counts there.
+     * For a resumed generation, the prompt and the tokens already delivered are billed by the
+     * previous coordinator.
      */
-    GenerationMeter(UsageService desk, String account, GenerateRequest request) {
-        this.desk = desk;
-        this.heardBefore = request.getResume().getHeardTokens();
-        boolean begun = heardBefore + request.getResume().getCommittedCount() > 0;
-        int prompt = begun ? 0 : RequestRules.likelyPrompt(request);
-        this.meter = new UsageMeter(desk.payer(account), prompt, desk);
+    GenerationMeter(UsageService usage, String account, GenerateRequest request) {
+        this.usage = usage;
+        this.alreadyBilledTokens = request.getResume().getHeardTokens();
+        boolean resumed = alreadyBilledTokens + request.getResume().getCommittedCount() > 0;
+        int promptTokens = resumed ? 0 : RequestRules.estimatePromptTokens(request);
+        this.meter = new UsageMeter(usage.payer(account), promptTokens, usage);
     }
 
-    /** What follows comes along a route that was drawn here. */
-    void along(Ticket drawn) {
-        route = drawn;
-        meter.route(drawn, true);
+    /** Attributes the following tokens to a route that this coordinator selected. */
+    void onRoute(Ticket ticket) {
+        route = ticket;
+        meter.setRoute(ticket, true);
     }
 
-    /** The head said something that agrees with what it said before. */
-    void heard(GenerationEvent event, @Nullable Ticket now, long nowMillis) {
+    /** Meters an event that has been validated against the head's earlier events. */
+    void onEvent(GenerationEvent event, @Nullable Ticket current, long nowMillis) {
         if (event.hasDelta()) {
             int tokens = event.getDelta().getTokensCount();
-            int again = Math.min(tokens, heardBefore);
-            heardBefore -= again;
-            meter.tokens(tokens - again, nowMillis);
-        } else if (event.hasRerouted() && now != null) {
-            boolean proven = isSigned(event, now);
-            route = now;
-            meter.route(now, proven);
+            int replayed = Math.min(tokens, alreadyBilledTokens);
+            alreadyBilledTokens -= replayed;
+            meter.onTokens(tokens - replayed, nowMillis);
+        } else if (event.hasRerouted() && current != null) {
+            boolean verified = isSigned(event, current);
+            route = current;
+            meter.setRoute(current, verified);
         }
     }
 
     private boolean isSigned(GenerationEvent event, Ticket claimed) {
-        Ticket before = route;
-        // Whether it has expired is for the workers to judge: the work was done.
-        Tickets.Opened opened = Tickets.open(event.getRerouted().getTicket(), desk::ticketKey, 0);
+        Ticket previous = route;
+        // Expiry is for the workers to enforce; the work was done either way.
+        Tickets.Opened opened = Tickets.open(event.getRerouted().getTicket(), usage::ticketKey, 0);
         Ticket signed =
                 switch (opened) {
                     case Tickets.Valid(var sealed) -> sealed.ticket();
@@ -60,25 +61,24 @@ final class GenerationMeter {
                     case Tickets.Refused(var _) -> null;
                 };
         return signed != null
-                && before != null
-                && signed.session().equals(before.session())
+                && previous != null
+                && signed.session().equals(previous.session())
                 && signed.epoch() == claimed.epoch()
-                && signed.modelId().equals(before.modelId())
+                && signed.modelId().equals(previous.modelId())
                 && signed.stages().equals(claimed.stages());
     }
 
-    /** It came to its end. */
-    void finished(long nowMillis) {
-        meter.answered(nowMillis);
+    void onFinished(long nowMillis) {
+        meter.onPromptProcessed(nowMillis);
     }
 
-    /** The regular look at the clock. */
-    void look(long nowMillis) {
-        meter.settleIfDue(nowMillis);
+    /** Settles the usage so far when that is due. */
+    void tick(long nowMillis) {
+        meter.flushIfDue(nowMillis);
     }
 
-    /** Nothing follows. */
+    /** Settles the remaining usage at the end of the generation. */
     void settle() {
-        meter.settle();
+        meter.flush();
     }
 }

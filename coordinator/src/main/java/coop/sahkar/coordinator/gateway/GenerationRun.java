@@ -28,10 +28,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One generation on its way: the shell round a {@link ResumePlan}. Everything happens in its {@code
- * turn}, one thing at a time; timers, heads and the reader only put work there. The head is asked
- * for an event when the reader asks for one, so a slow reader holds back the head and nothing is
- * buffered here.
+ * Runs one generation: the I/O shell around a {@link ResumePlan}.
+ *
+ * <p>All work is serialized in {@code syncContext}; timers, heads and the client only submit tasks
+ * to it. An event is requested from the head only when the client requests one, so a slow client
+ * applies backpressure and nothing is buffered here.
  */
 final class GenerationRun implements HeadCall.Receiver, AdmissionController.Applicant {
     private static final Logger LOG = LoggerFactory.getLogger(GenerationRun.class);
@@ -41,24 +42,24 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
     private final Caller caller;
     private final @Nullable Deadline deadline;
     private final GenerationListener listener;
-    private final GatewayTimeouts patience;
+    private final GatewayTimeouts timeouts;
     private ResumePlan plan;
-    private final SynchronizationContext turn;
+    private final SynchronizationContext syncContext;
     private final GenerationMeter meter;
-    private final HeadMonitor watching = new HeadMonitor();
-    private @Nullable PrefixReuse nextTurn;
-    private final CoordinatorFailover goingOn;
+    private final HeadMonitor headMonitor = new HeadMonitor();
+    private @Nullable PrefixReuse prefixReuse;
+    private final CoordinatorFailover failover;
 
-    private SynchronizationContext.@Nullable ScheduledHandle watch;
+    private SynchronizationContext.@Nullable ScheduledHandle ticker;
     private @Nullable HeadCall head;
-    private final HeadHandover leaving = new HeadHandover();
+    private final HeadHandover handover = new HeadHandover();
     private int positions;
     private boolean mayResize;
-    private boolean asked;
+    private boolean eventRequested;
     private boolean done;
-    private long askedMillis;
-    private long heardMillis;
-    private long deliveredMillis;
+    private long requestedAtMillis;
+    private long lastEventMillis;
+    private long deliveredAtMillis;
 
     GenerationRun(
             GenerationRunner runner,
@@ -71,69 +72,74 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
         this.caller = caller;
         this.deadline = deadline;
         this.listener = listener;
-        this.patience = runner.patience();
-        this.meter = runner.meter(caller.account(), request);
-        this.goingOn = new CoordinatorFailover(runner, request);
-        this.plan = goingOn.plan(patience, now());
+        this.timeouts = runner.timeouts();
+        this.meter = runner.newMeter(caller.account(), request);
+        this.failover = new CoordinatorFailover(runner, request);
+        this.plan = failover.createPlan(timeouts, now());
         int estimate = runner.sizer().estimate(request);
         int tierLimit = caller.tier().contextTokens();
         this.positions = tierLimit == 0 ? estimate : Math.min(estimate, tierLimit);
         this.mayResize = request.hasChat() && !request.hasResume();
-        this.turn = new SynchronizationContext((_, bug) -> crashed(bug));
+        this.syncContext = new SynchronizationContext((_, error) -> onInternalError(error));
     }
 
-    /** Begins; called once. */
-    void begin() {
-        turn.execute(() -> {
-            deliveredMillis = now();
-            listener.begun(this);
-            int tick = patience.tickMillis();
-            watch =
-                    turn.scheduleWithFixedDelay(
-                            this::look, tick, tick, TimeUnit.MILLISECONDS, runner.timer());
+    /** Starts the run. Call once. */
+    void start() {
+        syncContext.execute(() -> {
+            deliveredAtMillis = now();
+            listener.onBegin(this);
+            int tickMillis = timeouts.tickMillis();
+            ticker =
+                    syncContext.scheduleWithFixedDelay(
+                            this::tick,
+                            tickMillis,
+                            tickMillis,
+                            TimeUnit.MILLISECONDS,
+                            runner.timer());
             if (plan.ticket() == null) {
-                nextTurn = runner.nextTurn(caller, request);
-                runner.admission().enter(this, caller.account(), wish(Set.of()));
+                prefixReuse = runner.prefixReuse(caller, request);
+                runner.admission().enqueue(this, caller.account(), routeRequest(Set.of()));
             } else {
-                runner.admission().goOn(this, caller.account(), wish(Set.of()));
-                draw();
+                runner.admission().admitResumed(this, caller.account(), routeRequest(Set.of()));
+                reroute();
             }
         });
     }
 
-    /** Asks for one event; may be called from any thread. */
-    void next() {
-        turn.execute(() -> {
-            if (done || asked) {
+    /** Requests one event. Thread-safe. */
+    void requestNext() {
+        syncContext.execute(() -> {
+            if (done || eventRequested) {
                 return;
             }
-            asked = true;
-            askedMillis = now();
+            eventRequested = true;
+            requestedAtMillis = now();
             if (head != null) {
-                head.request();
+                head.requestNext();
             }
         });
     }
 
     /**
-     * The reader hung up: the head is told, and no event follows. May be called from any thread.
+     * Cancels the run after a client disconnect: the head is stopped and no event follows.
+     * Thread-safe.
      */
     void cancel() {
-        turn.execute(() -> {
+        syncContext.execute(() -> {
             if (!done) {
-                plan.tellEnded(runner.repairLog(), true);
+                plan.reportEnded(runner.repairLog(), true);
                 stop("the reader hung up");
-                listener.abandoned();
+                listener.onAbandoned();
             }
         });
     }
 
     /**
-     * This coordinator stops: the reader hears so, and the head goes on for a while for whoever
-     * asks at another. May be called from any thread.
+     * Ends the run because this coordinator is stopping. The client gets the problem, and the head
+     * keeps running for a while so that another coordinator can resume. Thread-safe.
      */
-    void leave(Problem problem) {
-        turn.execute(() -> {
+    void abandon(Problem problem) {
+        syncContext.execute(() -> {
             HeadCall call = head;
             head = null;
             if (call != null) {
@@ -143,58 +149,60 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
         });
     }
 
-    /** Ends with a problem; may be called from any thread. */
+    /** Ends the run with a problem. Thread-safe. */
     void fail(Problem problem) {
-        turn.execute(() -> end(Problems.failedEvent(problem, "")));
+        syncContext.execute(() -> end(Problems.failedEvent(problem, "")));
     }
 
     @Override
-    public void routed(RouteResult answer) {
-        turn.execute(() -> {
-            switch (answer) {
+    public void onRouted(RouteResult result) {
+        syncContext.execute(() -> {
+            switch (result) {
                 case RouteResult.Found(var route) when done ->
                         runner.routes().release(route.ticket().ticket());
-                case RouteResult.Found(var route) -> dial(route.ticket());
+                case RouteResult.Found(var route) -> callHead(route.ticket());
                 case RouteResult.NoRoute(var problem, var _) ->
                         end(Problems.failedEvent(problem, ""));
             }
         });
     }
 
-    /** Another route for a generation that was let in. */
-    private void draw() {
+    /** Finds a route for a generation that is already admitted. */
+    private void reroute() {
         if (done) {
             return;
         }
-        switch (another()) {
-            case RouteResult.Found(var route) -> dial(route.ticket());
+        switch (selectRoute()) {
+            case RouteResult.Found(var route) -> callHead(route.ticket());
             case RouteResult.NoRoute(var problem, var prospect) ->
-                    follow(plan.noRoute(problem, prospect == RouteOutlook.HEALING, now()), "");
+                    applyDecision(
+                            plan.onNoRoute(problem, prospect == RouteOutlook.HEALING, now()), "");
         }
     }
 
-    /** A first route, or one that keeps what is left of the last: it holds the session. */
-    private RouteResult another() {
-        Set<String> avoid = plan.avoid(now());
-        Ticket before = plan.ticket();
-        if (before == null) {
-            return AdmissionController.draw(runner.routes(), wish(avoid));
+    /** Selects a first route, or repairs the last one, whose surviving stages hold the session. */
+    private RouteResult selectRoute() {
+        Set<String> avoid = plan.workersToAvoid(now());
+        Ticket previous = plan.ticket();
+        if (previous == null) {
+            return AdmissionController.selectRoute(runner.routes(), routeRequest(avoid));
         }
         int epoch = plan.nextEpoch();
-        String why =
+        String reason =
                 Objects.requireNonNullElse(
                         plan.computeFault(), "the head or its coordinator was lost");
         runner.repairLog()
-                .begun(before.session(), before.modelId(), epoch, List.copyOf(avoid), why);
-        RepairQuery.HeadPolicy former =
-                plan.headWithoutSpare()
-                        ? RepairQuery.HeadPolicy.SHOULD_GO
-                        : RepairQuery.HeadPolicy.MAY_GO;
-        return goingOn.repair(new RepairQuery(before, avoid, epoch, former));
+                .onStarted(
+                        previous.session(), previous.modelId(), epoch, List.copyOf(avoid), reason);
+        RepairQuery.HeadPolicy headPolicy =
+                plan.headFoundNoRoute()
+                        ? RepairQuery.HeadPolicy.PREFER_REPLACE
+                        : RepairQuery.HeadPolicy.MAY_REPLACE;
+        return failover.repair(new RepairQuery(previous, avoid, epoch, headPolicy));
     }
 
-    /** What is wanted of a first route. */
-    private RouteQuery wish(Set<String> avoid) {
+    /** Builds the request for a first route. */
+    private RouteQuery routeRequest(Set<String> avoid) {
         RouteQuery fresh =
                 new RouteQuery(
                         request.getModel(),
@@ -205,73 +213,81 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
                         plan.epoch(),
                         "",
                         ExtendedSampling.used(request.getSampling()));
-        return nextTurn == null ? fresh : nextTurn.wish(fresh);
+        return prefixReuse == null ? fresh : prefixReuse.applyTo(fresh);
     }
 
     /**
-     * Has another head take over from one that is about to leave, which goes on until then; where
-     * there is none it stays until it ends or one comes.
+     * Hands the session over from a head that is about to leave, which keeps working until then.
+     * Without a successor, the head stays until it finishes or one appears.
      */
-    private void moveOn(HeadCall call) {
-        Ticket before = plan.ticket();
+    private void replaceLeavingHead(HeadCall call) {
+        Ticket previous = plan.ticket();
         long now = now();
-        leaving.looked(now);
-        if (before == null) {
+        handover.onAttempt(now);
+        if (previous == null) {
             return;
         }
-        Set<String> avoid = new TreeSet<>(plan.avoid(now));
+        Set<String> avoid = new TreeSet<>(plan.workersToAvoid(now));
         avoid.add(call.workerId());
         int epoch = plan.nextEpoch();
-        RepairQuery away = new RepairQuery(before, avoid, epoch, RepairQuery.HeadPolicy.MAY_GO);
-        if (runner.repairs().repair(away) instanceof RouteResult.Found(var route)) {
-            String why = "head " + call.workerId() + " is leaving";
+        RepairQuery repairRequest =
+                new RepairQuery(previous, avoid, epoch, RepairQuery.HeadPolicy.MAY_REPLACE);
+        if (runner.repairs().repair(repairRequest) instanceof RouteResult.Found(var route)) {
+            String reason = "head " + call.workerId() + " is leaving";
             runner.repairLog()
-                    .begun(before.session(), before.modelId(), epoch, List.copyOf(avoid), why);
-            leaving.replaced(call);
-            dial(route.ticket());
+                    .onStarted(
+                            previous.session(),
+                            previous.modelId(),
+                            epoch,
+                            List.copyOf(avoid),
+                            reason);
+            handover.onReplaced(call);
+            callHead(route.ticket());
         }
     }
 
-    private void dial(SealedTicket ticket) {
-        release();
-        goingOn.drawn(ticket);
-        leaving.called();
-        plan.drawn(ticket.ticket());
-        if (nextTurn != null) {
-            nextTurn.drawn(ticket.ticket(), now());
+    private void callHead(SealedTicket ticket) {
+        releaseRoute();
+        failover.onRoute(ticket);
+        handover.onNewHead();
+        plan.onRoute(ticket.ticket());
+        if (prefixReuse != null) {
+            prefixReuse.onRoute(ticket.ticket(), now());
         }
-        meter.along(ticket.ticket());
+        meter.onRoute(ticket.ticket());
         RouteStage stage = ticket.ticket().head();
         HeadCall call = new HeadCall(stage.workerId(), runner.address(stage), this, runner.time());
         head = call;
-        heardMillis = now();
-        watching.begun(heardMillis);
+        lastEventMillis = now();
+        headMonitor.onNewHead(lastEventMillis);
         try {
-            int rest = nextTurn == null ? 0 : nextTurn.restMillis();
-            RunRequest run = HeadRequests.run(ticket, request, plan, goingOn.askedAtMillis(), rest);
-            call.start(runner.heads().to(call.workerId(), call.endpoint()), run, deadline);
+            int cacheMillis = prefixReuse == null ? 0 : prefixReuse.cacheMillis();
+            RunRequest run =
+                    HeadRequests.run(
+                            ticket, request, plan, failover.requestedAtMillis(), cacheMillis);
+            call.start(runner.heads().get(call.workerId(), call.endpoint()), run, deadline);
         } catch (IllegalArgumentException | IllegalStateException unreachable) {
             LOG.warn("head {} at {} cannot be dialled", stage.workerId(), stage.endpoint());
-            lost(Status.UNAVAILABLE);
+            onCallFailed(Status.UNAVAILABLE);
             return;
         }
-        if (asked) {
-            call.request();
+        if (eventRequested) {
+            call.requestNext();
         }
     }
 
     @Override
-    public void received(HeadCall call, GenerationEvent event) {
-        turn.execute(() -> {
+    public void onEvent(HeadCall call, GenerationEvent event) {
+        syncContext.execute(() -> {
             if (head == call) {
                 long now = now();
-                watching.heard(now - Math.max(heardMillis, askedMillis), now);
-                heardMillis = now;
+                headMonitor.onEvent(now - Math.max(lastEventMillis, requestedAtMillis), now);
+                lastEventMillis = now;
                 if (isUndersized(event)) {
                     resize();
                 } else {
                     mayResize &= !event.hasStarted();
-                    accept(call, event);
+                    handleEvent(call, event);
                 }
             }
         });
@@ -290,130 +306,133 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
     /** Starts over, once, in a session of the exact size. The client has received nothing yet. */
     private void resize() {
         mayResize = false;
-        hangUp("its reservation was too small");
-        release();
-        plan = goingOn.plan(patience, now());
+        cancelHeadCall("its reservation was too small");
+        releaseRoute();
+        plan = failover.createPlan(timeouts, now());
         var _ =
                 runner.sizer()
                         .measure(request, runner.contextLength(request.getModel(), caller))
                         .thenAccept(exact ->
-                                turn.execute(() -> {
+                                syncContext.execute(() -> {
                                     positions = exact;
-                                    nextTurn = runner.nextTurn(caller, request);
-                                    draw();
+                                    prefixReuse = runner.prefixReuse(caller, request);
+                                    reroute();
                                 }));
     }
 
-    private void accept(HeadCall call, GenerationEvent event) {
+    private void handleEvent(HeadCall call, GenerationEvent event) {
         if (!event.hasStarted()) {
-            leaving.letGo("another head has taken over");
+            handover.cancelOldHead("another head has taken over");
         }
         if (event.hasFailed()) {
             head = null;
-            String blamed = event.getFailed().getWorkerId();
-            String worker = blamed.isEmpty() ? call.workerId() : blamed;
-            Problem said = Wire.fromWire(event.getFailed().getProblem());
-            Problem problem = Problems.ofHead(said, worker);
+            String reportedWorker = event.getFailed().getWorkerId();
+            String worker = reportedWorker.isEmpty() ? call.workerId() : reportedWorker;
+            Problem reported = Wire.fromWire(event.getFailed().getProblem());
+            Problem problem = Problems.fromHead(reported, worker);
             if (event.getFailed().getNoSpare()) {
-                follow(plan.withoutSpare(problem, worker, now()), worker);
+                applyDecision(plan.onHeadFoundNoRoute(problem, worker, now()), worker);
             } else {
-                failed(problem, worker);
+                onWorkerFailed(problem, worker);
             }
         } else if (event.hasFinished()) {
             head = null;
-            meter.finished(now());
-            rests();
+            meter.onFinished(now());
+            cacheSession();
             if (plan.hasTokens()) {
                 runner.modelResponded(modelId());
             }
             end(event.toBuilder().setFinished(plan.finish(event.getFinished())).build());
         } else {
-            ResumePlan.EventAction taken = plan.take(event);
-            if (!(taken instanceof ResumePlan.EventAction.Violation)) {
-                meter.heard(event, plan.ticket(), now());
+            ResumePlan.EventAction action = plan.onEvent(event);
+            if (!(action instanceof ResumePlan.EventAction.Violation)) {
+                meter.onEvent(event, plan.ticket(), now());
             }
-            pass(call, event, taken);
+            applyAction(call, event, action);
             if (event.hasLeaving() && head == call) {
-                leaving.said();
-                moveOn(call);
+                handover.onLeaving();
+                replaceLeavingHead(call);
             }
             if (event.hasStarted() || event.hasRerouted()) {
-                plan.tellRepaired(runner.repairLog());
+                plan.reportRepaired(runner.repairLog());
             }
         }
     }
 
-    /** The chat's next turn may go on where this one ended. */
-    private void rests() {
+    /** Records where the session is cached, so that the chat's next turn can reuse it. */
+    private void cacheSession() {
         Ticket ticket = plan.ticket();
-        if (nextTurn != null && ticket != null) {
-            nextTurn.finished(ticket, now());
+        if (prefixReuse != null && ticket != null) {
+            prefixReuse.onFinished(ticket, now());
         }
     }
 
-    private void pass(HeadCall call, GenerationEvent said, ResumePlan.EventAction taken) {
-        switch (taken) {
+    private void applyAction(
+            HeadCall call, GenerationEvent reported, ResumePlan.EventAction action) {
+        switch (action) {
             case ResumePlan.EventAction.Forward(var event) -> {
-                if (nextTurn != null) {
-                    nextTurn.heard(event);
+                if (prefixReuse != null) {
+                    prefixReuse.onEvent(event);
                 }
-                deliver(event.hasStarted() ? goingOn.started(event, plan) : event);
+                deliver(event.hasStarted() ? failover.withResumePoint(event, plan) : event);
             }
             case ResumePlan.EventAction.Drop() -> {
-                if (said.hasStarted() || said.hasRerouted()) {
-                    deliver(goingOn.rerouted(plan));
+                if (reported.hasStarted() || reported.hasRerouted()) {
+                    deliver(failover.reroutedEvent(plan));
                 } else {
-                    call.request();
+                    call.requestNext();
                 }
             }
-            case ResumePlan.EventAction.Violation(var sentence) -> {
+            case ResumePlan.EventAction.Violation(var message) -> {
                 String worker = call.workerId();
-                hangUp("it broke the protocol");
-                failed(Problems.lost("Worker " + worker + " " + sentence + "."), worker);
+                cancelHeadCall("it broke the protocol");
+                onWorkerFailed(
+                        Problems.workerLost("Worker " + worker + " " + message + "."), worker);
             }
         }
     }
 
     private void deliver(GenerationEvent event) {
-        asked = false;
-        deliveredMillis = now();
-        listener.event(event);
+        eventRequested = false;
+        deliveredAtMillis = now();
+        listener.onEvent(event);
     }
 
     @Override
-    public void ended(HeadCall call, Status status) {
-        turn.execute(() -> {
+    public void onClose(HeadCall call, Status status) {
+        syncContext.execute(() -> {
             if (head == call) {
-                lost(status);
+                onCallFailed(status);
             }
         });
     }
 
-    private void lost(Status status) {
+    private void onCallFailed(Status status) {
         HeadCall call = head;
         head = null;
         if (call == null) {
             return;
         }
-        leaving.letGo("its successor was lost");
+        handover.cancelOldHead("its successor was lost");
         if (status.getCode() == Status.Code.UNAVAILABLE) {
-            runner.heads().drop(call.workerId(), call.endpoint());
+            runner.heads().evict(call.workerId(), call.endpoint());
         }
-        failed(Problems.ofStatus(status, call.workerId()), call.workerId());
+        onWorkerFailed(Problems.fromStatus(status, call.workerId()), call.workerId());
     }
 
-    private void failed(Problem problem, String worker) {
+    private void onWorkerFailed(Problem problem, String worker) {
         LOG.info("worker {} failed a generation: {}", worker, problem.kind());
-        follow(plan.failed(problem, worker, now()), worker);
+        applyDecision(plan.onFailure(problem, worker, now()), worker);
     }
 
-    private void follow(ResumePlan.Decision next, String worker) {
-        switch (next) {
-            case ResumePlan.Decision.Retry(int pause) -> {
-                if (pause == 0) {
-                    turn.execute(this::draw);
+    private void applyDecision(ResumePlan.Decision decision, String worker) {
+        switch (decision) {
+            case ResumePlan.Decision.Retry(int delayMillis) -> {
+                if (delayMillis == 0) {
+                    syncContext.execute(this::reroute);
                 } else {
-                    turn.schedule(this::draw, pause, TimeUnit.MILLISECONDS, runner.timer());
+                    syncContext.schedule(
+                            this::reroute, delayMillis, TimeUnit.MILLISECONDS, runner.timer());
                 }
             }
             case ResumePlan.Decision.GiveUp(var problem) -> {
@@ -421,7 +440,7 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
                 if (cause != null && ComputeFaults.matches(problem)) {
                     runner.modelFailed(modelId(), cause);
                 }
-                if (!waitsOn(problem)) {
+                if (!tryRequeue(problem)) {
                     end(Problems.failedEvent(problem, worker));
                 }
             }
@@ -432,123 +451,126 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
         return Objects.requireNonNull(plan.ticket()).modelId();
     }
 
-    /** Nothing was computed yet and all were full after all: it waits on rather than fail. */
-    private boolean waitsOn(Problem problem) {
+    /**
+     * Requeues the request instead of failing it if all workers were full and no token exists yet.
+     */
+    private boolean tryRequeue(Problem problem) {
         return problem.kind() == Problem.Kind.OVERLOADED
                 && !plan.hasTokens()
-                && runner.admission().again(this, wish(Set.of()));
+                && runner.admission().requeue(this, routeRequest(Set.of()));
     }
 
-    /** The regular look at the clock: nothing may hang. */
-    private void look() {
+    /** Enforces all timeouts; runs periodically. */
+    private void tick() {
         long now = now();
-        meter.look(now);
-        if (head != null && leaving.due(now)) {
-            moveOn(head);
+        meter.tick(now);
+        if (head != null && handover.isAttemptDue(now)) {
+            replaceLeavingHead(head);
         }
         if (deadline != null && deadline.isExpired()) {
-            end(Problems.failedEvent(Problems.deadline(), ""));
-        } else if (!asked) {
-            lookAtReader(now);
+            end(Problems.failedEvent(Problems.deadlineExceeded(), ""));
+        } else if (!eventRequested) {
+            checkClientTimeout(now);
         } else {
             if (head != null) {
-                lookAtHead(head, now);
+                checkHeadTimeout(head, now);
             }
             if (!done) {
-                listener.waiting(now - askedMillis, goingOn.waitsFor(plan.ticket()));
+                listener.onWaiting(now - requestedAtMillis, failover.waitReason(plan.ticket()));
             }
         }
     }
 
-    private void lookAtReader(long now) {
-        if (now - deliveredMillis > patience.slowReaderMillis()) {
-            end(Problems.failedEvent(Problems.slowReader(patience.slowReaderMillis()), ""));
+    private void checkClientTimeout(long now) {
+        if (now - deliveredAtMillis > timeouts.slowClientMillis()) {
+            end(Problems.failedEvent(Problems.slowClient(timeouts.slowClientMillis()), ""));
         }
     }
 
-    private void lookAtHead(HeadCall call, long now) {
-        int most = plan.prefilling() ? patience.firstTokenMillis() : patience.nextTokenMillis();
-        long silentMillis = now - Math.max(heardMillis, askedMillis);
+    private void checkHeadTimeout(HeadCall call, long now) {
+        int timeoutMillis =
+                plan.isPrefilling() ? timeouts.firstTokenMillis() : timeouts.nextTokenMillis();
+        long silentMillis = now - Math.max(lastEventMillis, requestedAtMillis);
         String worker = call.workerId();
-        if (silentMillis > patience.suspicionMillis() && runner.routes().gone(worker)) {
-            headLost(call, "Worker %s is not heard of any more.");
-        } else if (watching.suspects(askedMillis, now)) {
-            ask(call);
-        } else if (silentMillis > most) {
-            hangUp("it was silent");
-            failed(
-                    Problems.lost(
+        if (silentMillis > timeouts.suspicionMillis() && runner.routes().isGone(worker)) {
+            onHeadLost(call, "Worker %s is not heard of any more.");
+        } else if (headMonitor.tryStartProbe(requestedAtMillis, now)) {
+            probeHead(call);
+        } else if (silentMillis > timeoutMillis) {
+            cancelHeadCall("it was silent");
+            onWorkerFailed(
+                    Problems.workerLost(
                             "Worker %s sent nothing for %d s."
-                                    .formatted(call.workerId(), Math.max(1, most / 1000))),
+                                    .formatted(call.workerId(), Math.max(1, timeoutMillis / 1000))),
                     call.workerId());
         }
     }
 
-    private void ask(HeadCall call) {
+    private void probeHead(HeadCall call) {
         call.probe(
-                watching.answerMillis(),
+                headMonitor.probeTimeoutMillis(),
                 runner.timer(),
-                here ->
-                        turn.execute(() -> {
+                alive ->
+                        syncContext.execute(() -> {
                             if (head != call) {
                                 return;
                             }
-                            if (here) {
-                                watching.answered(now());
+                            if (alive) {
+                                headMonitor.onProbeSucceeded(now());
                                 return;
                             }
-                            watching.lost();
-                            headLost(call, "Worker %s did not answer.");
+                            headMonitor.onProbeFailed();
+                            onHeadLost(call, "Worker %s did not answer.");
                         }));
     }
 
-    private void headLost(HeadCall call, String sentence) {
-        runner.heads().drop(call.workerId(), call.endpoint());
-        hangUp("it is silent");
-        failed(Problems.lost(sentence.formatted(call.workerId())), call.workerId());
+    private void onHeadLost(HeadCall call, String message) {
+        runner.heads().evict(call.workerId(), call.endpoint());
+        cancelHeadCall("it is silent");
+        onWorkerFailed(Problems.workerLost(message.formatted(call.workerId())), call.workerId());
     }
 
-    private void end(GenerationEvent last) {
+    private void end(GenerationEvent finalEvent) {
         if (!done) {
-            plan.tellEnded(runner.repairLog(), last.hasFinished());
+            plan.reportEnded(runner.repairLog(), finalEvent.hasFinished());
             stop("the generation ended");
-            listener.event(last);
+            listener.onEvent(finalEvent);
         }
     }
 
-    private void stop(String why) {
+    private void stop(String reason) {
         done = true;
         meter.settle();
-        hangUp(why);
-        if (watch != null) {
-            watch.cancel();
+        cancelHeadCall(reason);
+        if (ticker != null) {
+            ticker.cancel();
         }
-        release();
-        runner.ended(this);
+        releaseRoute();
+        runner.onRunEnded(this);
     }
 
-    private void release() {
+    private void releaseRoute() {
         Ticket ticket = plan.ticket();
         if (ticket != null) {
             runner.routes().release(ticket);
         }
     }
 
-    private void hangUp(String why) {
-        leaving.letGo(why);
+    private void cancelHeadCall(String reason) {
+        handover.cancelOldHead(reason);
         HeadCall call = head;
         head = null;
         if (call != null) {
-            call.cancel(why);
+            call.cancel(reason);
         }
     }
 
-    private void crashed(Throwable bug) {
-        LOG.error("a generation broke", bug);
+    private void onInternalError(Throwable error) {
+        LOG.error("a generation broke", error);
         try {
             end(Problems.failedEvent(Problems.gatewayFailed(), ""));
-        } catch (RuntimeException again) {
-            LOG.error("its reader could not be told", again);
+        } catch (RuntimeException secondError) {
+            LOG.error("its reader could not be told", secondError);
         }
     }
 

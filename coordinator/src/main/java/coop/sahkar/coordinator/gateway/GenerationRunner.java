@@ -25,12 +25,12 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs generations for HTTP and gRPC alike, each from the request to the last event. Who is let in
- * when, its {@link AdmissionController} says. Thread-safe.
+ * Runs generations for HTTP and gRPC, from the request to the final event. Its {@link
+ * AdmissionController} decides when each may start. Thread-safe.
  */
 final class GenerationRunner implements AutoCloseable {
     private final GatewayPool pool;
-    private final GatewayTimeouts patience;
+    private final GatewayTimeouts timeouts;
     private final ModelResolver models;
     private final HeadChannels heads;
     private final Time time;
@@ -38,124 +38,124 @@ final class GenerationRunner implements AutoCloseable {
     private final AdmissionController admission;
     private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
     private final PrefixCacheIndex conversations =
-            new PrefixCacheIndex(GatewayLimits.MAX_RESTING_CHATS);
-    private final HmacSecret chatKey = HmacSecret.draw(new SecureRandom());
+            new PrefixCacheIndex(GatewayLimits.MAX_CACHED_CHATS);
+    private final HmacSecret chatKey = HmacSecret.generate(new SecureRandom());
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
     private final CountDownLatch drained = new CountDownLatch(1);
     private volatile boolean closing;
 
-    GenerationRunner(GatewayPool pool, GatewayTimeouts patience) {
-        this(pool, patience, new ModelResolver(pool, Map.of()));
+    GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts) {
+        this(pool, timeouts, new ModelResolver(pool, Map.of()));
     }
 
-    GenerationRunner(GatewayPool pool, GatewayTimeouts patience, ModelResolver models) {
+    GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts, ModelResolver models) {
         this.models = models;
         this.pool = pool;
         this.time = pool.time();
         this.timer = time.newScheduler("gateway-timer");
-        this.patience = patience.stretched(time);
+        this.timeouts = timeouts.scaled(time);
         this.heads = new HeadChannels(pool.transport(), time);
         this.admission = new AdmissionController(pool, timer, time::monotonicMillis);
     }
 
     /**
-     * Starts a generation. Every outcome, refusals included, is told to the listener.
+     * Starts a generation. Every outcome, including a rejection, is reported to the listener.
      *
-     * @param caller whom it takes its turn for when there is no room
-     * @param deadline when the caller gives up; null for never
+     * @param caller the account used for fair queuing
+     * @param deadline the caller's deadline; null for none
      */
     void start(
-            GenerateRequest asked,
+            GenerateRequest original,
             Caller caller,
             @Nullable Deadline deadline,
             GenerationListener listener) {
-        GenerateRequest request = named(asked);
-        GenerateRequest fitted =
-                RequestRules.fitted(request, contextLength(request.getModel(), caller));
-        GenerateRequest bounded = RequestRules.bounded(fitted, pool.defaultAnswerTokens());
+        GenerateRequest request = withModelId(original);
+        GenerateRequest clamped =
+                RequestRules.clampToContext(request, contextLength(request.getModel(), caller));
+        GenerateRequest bounded =
+                RequestRules.withDefaultMaxTokens(clamped, pool.defaultMaxTokens());
         GenerationRun run = new GenerationRun(this, bounded, caller, deadline, listener);
-        Problem refusal = admit(request);
-        if (refusal == null) {
+        Problem rejection = validate(request);
+        if (rejection == null) {
             running.add(run);
-            run.begin();
+            run.start();
         } else {
-            listener.begun(run);
-            run.fail(refusal);
+            listener.onBegin(run);
+            run.fail(rejection);
         }
     }
 
-    /** The request with its model's id, whatever its caller calls it. */
-    private GenerateRequest named(GenerateRequest asked) {
-        return models.id(asked.getModel())
-                .map(id -> asked.toBuilder().setModel(id).build())
-                .orElse(asked);
+    /** Replaces the requested model name or alias with the model's id. */
+    private GenerateRequest withModelId(GenerateRequest original) {
+        return models.resolveId(original.getModel())
+                .map(id -> original.toBuilder().setModel(id).build())
+                .orElse(original);
     }
 
-    /** Most tokens of an answer whose caller set no length. */
-    int defaultAnswerTokens() {
-        return pool.defaultAnswerTokens();
+    /** The completion token limit for requests that set none. */
+    int defaultMaxTokens() {
+        return pool.defaultMaxTokens();
     }
 
-    /** Finds models by what callers call them. */
     ModelResolver models() {
         return models;
     }
 
-    /** Generations under way; those that wait for room are not. */
-    int running() {
-        return admission.inside();
+    /** The number of admitted generations, excluding queued ones. */
+    int runningCount() {
+        return admission.admittedCount();
     }
 
-    /** Requests that wait for room. */
-    int waiting() {
-        return admission.waiting();
+    int queuedCount() {
+        return admission.queuedCount();
     }
 
-    /** The ticket of a session that goes on here; null if nobody of the pool has signed it. */
-    @Nullable Ticket ticketOf(SignedTicket signed) {
-        return pool.ticketOf(signed);
+    /**
+     * Returns the ticket of a session to resume; null unless a coordinator of the pool signed it.
+     */
+    @Nullable Ticket verifyTicket(SignedTicket signed) {
+        return pool.verifyTicket(signed);
     }
 
-    /** Unix time from which a model is withdrawn; 0 when it stays. */
-    long goneAtMillis(String model) {
-        return pool.goneAtMillis(model);
+    /** The Unix time at which a model is withdrawn; 0 if none is scheduled. */
+    long sunsetAtMillis(String model) {
+        return pool.sunsetAtMillis(model);
     }
 
-    /** Signs a ticket for whoever goes on with its session. */
-    @Nullable SealedTicket seal(Ticket ticket) {
-        return pool.seal(ticket);
+    /** Signs a ticket for resuming its session. */
+    @Nullable SealedTicket signTicket(Ticket ticket) {
+        return pool.signTicket(ticket);
     }
 
-    /** Where the coordinators are reached. */
+    /** The addresses of the pool's coordinators. */
     List<String> coordinators() {
         return pool.coordinators();
     }
 
-    /** Most tokens that a caller's session with a model may have; 0 when that is not known. */
+    /** The model's context length, capped by the caller's tier; 0 if unknown. */
     int contextLength(String model, Caller caller) {
         int context = pool.contextLength(model);
-        int most = caller.tier().contextTokens();
-        return most == 0 || context == 0 ? context : Math.min(context, most);
+        int tierLimit = caller.tier().contextTokens();
+        return tierLimit == 0 || context == 0 ? context : Math.min(context, tierLimit);
     }
 
-    private @Nullable Problem admit(GenerateRequest request) {
-        Problem wrong = RequestRules.check(request);
-        if (wrong == null && request.hasResume()) {
-            wrong =
-                    ResumePoints.fault(
+    private @Nullable Problem validate(GenerateRequest request) {
+        Problem problem = RequestRules.check(request);
+        if (problem == null && request.hasResume()) {
+            problem =
+                    ResumePoints.validate(
                             request.getResume(),
-                            ticketOf(request.getResume().getPoint().getTicket()));
+                            verifyTicket(request.getResume().getPoint().getTicket()));
         }
-        if (wrong != null) {
-            return wrong;
+        if (problem != null) {
+            return problem;
         }
-        return closing ? Problems.coordinatorStops() : null;
+        return closing ? Problems.coordinatorStopping() : null;
     }
 
-    /** A run is over. */
-    void ended(GenerationRun run) {
+    void onRunEnded(GenerationRun run) {
         running.remove(run);
-        admission.left(run);
+        admission.release(run);
         signalIfDrained();
     }
 
@@ -165,27 +165,26 @@ final class GenerationRunner implements AutoCloseable {
         }
     }
 
-    /** Where earlier turns of a request rest, and where this one will; null where none may. */
-    @Nullable PrefixReuse nextTurn(Caller caller, GenerateRequest request) {
-        int restMillis = restMillis();
-        if (restMillis == 0) {
+    /** Returns the prefix cache lookup for a request; null if it cannot use the cache. */
+    @Nullable PrefixReuse prefixReuse(Caller caller, GenerateRequest request) {
+        int sessionCacheMillis = sessionCacheMillis();
+        if (sessionCacheMillis == 0) {
             return null;
         }
         return PrefixReuse.of(
                 conversations,
                 PrefixHasher.of(chatKey, caller.account(), request),
                 SharedPrefix.of(chatKey, caller, request),
-                restMillis,
+                sessionCacheMillis,
                 time.monotonicMillis());
     }
 
-    /** How long workers may keep a finished session for a next turn; 0: not at all. */
-    int restMillis() {
-        return pool.restingSessionMillis();
+    /** How long workers may cache a finished session for its next turn; 0 disables caching. */
+    int sessionCacheMillis() {
+        return pool.sessionCacheMillis();
     }
 
-    /** Counts what a generation delivers. */
-    GenerationMeter meter(String account, GenerateRequest request) {
+    GenerationMeter newMeter(String account, GenerateRequest request) {
         return new GenerationMeter(pool.usage(), account, request);
     }
 
@@ -205,11 +204,11 @@ final class GenerationRunner implements AutoCloseable {
         return pool.routes();
     }
 
-    /** Where a stage is dialled, {@code host:port}: for a relayed one, a door of this process. */
+    /** Returns a stage's {@code host:port}; for a relayed stage, this process's relay port. */
     String address(RouteStage stage) {
         return RelayEndpoint.read(stage.endpoint())
-                .flatMap(relayed -> pool.relayDoor(relayed.workerId()))
-                .map(door -> door.getAddress().getHostAddress() + ":" + door.getPort())
+                .flatMap(relayed -> pool.relayAddress(relayed.workerId()))
+                .map(local -> local.getAddress().getHostAddress() + ":" + local.getPort())
                 .orElse(stage.endpoint());
     }
 
@@ -229,8 +228,8 @@ final class GenerationRunner implements AutoCloseable {
         pool.modelResponded(modelId);
     }
 
-    GatewayTimeouts patience() {
-        return patience;
+    GatewayTimeouts timeouts() {
+        return timeouts;
     }
 
     HeadChannels heads() {
@@ -241,7 +240,7 @@ final class GenerationRunner implements AutoCloseable {
         return timer;
     }
 
-    /** Takes nothing new, lets what runs go on for a while, then ends it. */
+    /** Rejects new requests, lets running generations drain for a while, then ends them. */
     @Override
     public void close() {
         closing = true;
@@ -249,12 +248,12 @@ final class GenerationRunner implements AutoCloseable {
         signalIfDrained();
         try {
             // Real time, so that closing also ends on a paused clock.
-            var _ = drained.await(patience.drainMillis(), TimeUnit.MILLISECONDS);
+            var _ = drained.await(timeouts.drainMillis(), TimeUnit.MILLISECONDS);
         } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
         }
         for (GenerationRun run : running) {
-            run.leave(
+            run.abandon(
                     Problem.of(
                             Problem.Kind.NOT_LEADER,
                             "The coordinator stopped in the middle of the answer; ask again."));

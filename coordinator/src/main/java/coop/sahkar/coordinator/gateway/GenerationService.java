@@ -22,67 +22,67 @@ import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Generations over gRPC. Failures come as the stream's last event, so that the caller gets the
- * whole problem; the call itself then ends well.
+ * The gRPC service for generations. A failure is sent as the stream's last event, so that the
+ * client gets the full problem; the call itself then ends with status OK.
  */
 final class GenerationService extends GenerationGrpc.GenerationImplBase {
     private final RandomGenerator random = new SecureRandom();
     private final GenerationRunner runner;
     private final GatewayMetrics metrics;
-    private final ApiKeyAuthenticator doorkeeper;
-    private final RateLimiter turnstile;
+    private final ApiKeyAuthenticator authenticator;
+    private final RateLimiter rateLimiter;
     private final TokenizerClient heads;
 
     GenerationService(
             GenerationRunner runner,
             GatewayMetrics metrics,
-            ApiKeyAuthenticator doorkeeper,
-            RateLimiter turnstile) {
+            ApiKeyAuthenticator authenticator,
+            RateLimiter rateLimiter) {
         this.runner = runner;
         this.metrics = metrics;
-        this.doorkeeper = doorkeeper;
-        this.turnstile = turnstile;
+        this.authenticator = authenticator;
+        this.rateLimiter = rateLimiter;
         this.heads = new TokenizerClient(runner);
     }
 
     @Override
     public void generate(GenerateRequest request, StreamObserver<GenerationEvent> observer) {
         GenerateRequest completed =
-                RequestRules.completed(
+                RequestRules.withSamplingDefaults(
                         withPairedCalls(request), random.nextLong(1, Long.MAX_VALUE));
         if (completed.getRequestId().isEmpty()) {
             completed = completed.toBuilder().setRequestId("req-" + UUID.randomUUID()).build();
         }
         if (completed.getResume().getHeardTokens() != 0) {
-            GenerateRequest.Builder outside = completed.toBuilder();
-            outside.getResumeBuilder().clearHeardTokens(); // a gateway's own word
-            completed = outside.build();
+            GenerateRequest.Builder sanitized = completed.toBuilder();
+            sanitized.getResumeBuilder().clearHeardTokens(); // only a gateway may set this field
+            completed = sanitized.build();
         }
-        StreamListener reader =
+        StreamListener listener =
                 new StreamListener((ServerCallStreamObserver<GenerationEvent>) observer);
         ServiceRequestContext context = ServiceRequestContext.current();
-        switch (Callers.identify(doorkeeper, context)) {
-            case ApiKeyAuthenticator.Result.Refused(Problem problem) -> reader.refuse(problem);
+        switch (Callers.authenticate(authenticator, context)) {
+            case ApiKeyAuthenticator.Result.Refused(Problem problem) -> listener.refuse(problem);
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
-                    settle(completed, caller, deadline(context), reader);
+                    resolveAndStart(completed, caller, deadline(context), listener);
         }
     }
 
     private static GenerateRequest withPairedCalls(GenerateRequest request) {
         return request.hasChat()
-                ? request.toBuilder().setChat(ToolCallHistory.paired(request.getChat())).build()
+                ? request.toBuilder().setChat(ToolCallHistory.pair(request.getChat())).build()
                 : request;
     }
 
-    private void settle(
+    private void resolveAndStart(
             GenerateRequest request,
             Caller caller,
             @Nullable Deadline deadline,
-            StreamListener reader) {
+            StreamListener listener) {
         try {
-            start(GrpcResponseFormat.settled(request), caller, deadline, reader);
+            start(GrpcResponseFormat.withGrammar(request), caller, deadline, listener);
         } catch (InvalidRequestException refused) {
-            reader.refuse(refused.problem());
+            listener.refuse(refused.problem());
         }
     }
 
@@ -90,49 +90,51 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             GenerateRequest request,
             Caller caller,
             @Nullable Deadline deadline,
-            StreamListener reader) {
+            StreamListener listener) {
         var _ =
-                turnstile
-                        .enter(caller, request, 1)
-                        .thenAccept(turn -> {
-                            switch (turn) {
+                rateLimiter
+                        .acquire(caller, request, 1)
+                        .thenAccept(admission -> {
+                            switch (admission) {
                                 case RateLimiter.Decision.Rejected(Problem problem, var _) ->
-                                        reader.refuse(problem);
-                                case RateLimiter.Decision.Granted(Permit passage, var _) ->
+                                        listener.refuse(problem);
+                                case RateLimiter.Decision.Granted(Permit permit, var _) ->
                                         runner.start(
                                                 request,
                                                 caller,
                                                 deadline,
-                                                metrics.measured(request, passage.metered(reader)));
+                                                metrics.measured(
+                                                        request, permit.metered(listener)));
                             }
                         });
     }
 
     @Override
     public void countTokens(GenerateRequest request, StreamObserver<CountTokensReply> observer) {
-        switch (Callers.identify(doorkeeper, ServiceRequestContext.current())) {
+        switch (Callers.authenticate(authenticator, ServiceRequestContext.current())) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) ->
-                    told(observer, uncounted(problem));
+                    respond(observer, countFailure(problem));
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) -> {
                 var _ =
-                        turnstile
-                                .question(caller)
-                                .thenCompose(turn -> counted(withPairedCalls(request), turn))
-                                .thenAccept(reply -> told(observer, reply));
+                        rateLimiter
+                                .acquireWithoutSession(caller)
+                                .thenCompose(
+                                        admission -> count(withPairedCalls(request), admission))
+                                .thenAccept(reply -> respond(observer, reply));
             }
         }
     }
 
-    private CompletableFuture<CountTokensReply> counted(
-            GenerateRequest request, RateLimiter.Decision turn) {
-        Problem wrong =
-                turn instanceof RateLimiter.Decision.Rejected(Problem limited, var _)
+    private CompletableFuture<CountTokensReply> count(
+            GenerateRequest request, RateLimiter.Decision admission) {
+        Problem problem =
+                admission instanceof RateLimiter.Decision.Rejected(Problem limited, var _)
                         ? limited
-                        : RequestRules.check(RequestRules.completed(request, 1));
-        if (wrong != null) {
-            return CompletableFuture.completedFuture(uncounted(wrong));
+                        : RequestRules.check(RequestRules.withSamplingDefaults(request, 1));
+        if (problem != null) {
+            return CompletableFuture.completedFuture(countFailure(problem));
         }
-        TokenizeRequest.Builder asked = TokenizeRequest.newBuilder();
+        TokenizeRequest.Builder tokenize = TokenizeRequest.newBuilder();
         if (request.hasTokens()) {
             return CompletableFuture.completedFuture(
                     CountTokensReply.newBuilder()
@@ -140,11 +142,11 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                             .build());
         }
         if (request.hasChat()) {
-            asked.setChat(request.getChat());
+            tokenize.setChat(request.getChat());
         } else {
-            asked.setText(request.getPrompt()).setAddSpecial(true);
+            tokenize.setText(request.getPrompt()).setAddSpecial(true);
         }
-        return heads.tokenize(request.getModel(), asked)
+        return heads.tokenize(request.getModel(), tokenize)
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? CountTokensReply.newBuilder()
@@ -155,16 +157,16 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                                         .build());
     }
 
-    private static CountTokensReply uncounted(Problem problem) {
+    private static CountTokensReply countFailure(Problem problem) {
         return CountTokensReply.newBuilder().setProblem(Wire.toWire(problem)).build();
     }
 
-    private static void told(StreamObserver<CountTokensReply> observer, CountTokensReply reply) {
+    private static void respond(StreamObserver<CountTokensReply> observer, CountTokensReply reply) {
         observer.onNext(reply);
         observer.onCompleted();
     }
 
-    /** The caller's deadline, which the server keeps as the request's timeout. */
+    /** Returns the client's deadline, which the server stores as the request timeout. */
     private @Nullable Deadline deadline(ServiceRequestContext context) {
         long millis = context.requestTimeoutMillis();
         Deadline.Ticker ticker =
@@ -177,36 +179,36 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         return millis <= 0 ? null : Deadline.after(millis, TimeUnit.MILLISECONDS, ticker);
     }
 
-    /** Writes events to one call, and asks for the next when the call has taken the last. */
+    /** Writes events to one call, and requests the next event once the call is ready for more. */
     private static final class StreamListener implements GenerationListener {
         private final ServerCallStreamObserver<GenerationEvent> call;
-        private final AtomicBoolean owesNext = new AtomicBoolean();
+        private final AtomicBoolean nextPending = new AtomicBoolean();
         private volatile @Nullable GenerationRun run;
 
         StreamListener(ServerCallStreamObserver<GenerationEvent> call) {
             this.call = call;
-            call.setOnReadyHandler(this::ready);
-            call.setOnCancelHandler(this::gone);
+            call.setOnReadyHandler(this::onReady);
+            call.setOnCancelHandler(this::onCancelled);
         }
 
-        /** Nothing begins. */
+        /** Ends the call with a failure before any generation has started. */
         void refuse(Problem problem) {
             call.onNext(Problems.failedEvent(problem, ""));
             call.onCompleted();
         }
 
         @Override
-        public void begun(GenerationRun begun) {
-            run = begun;
+        public void onBegin(GenerationRun started) {
+            run = started;
             if (call.isCancelled()) {
-                begun.cancel();
+                started.cancel();
             } else {
-                begun.next();
+                started.requestNext();
             }
         }
 
         @Override
-        public void event(GenerationEvent event) {
+        public void onEvent(GenerationEvent event) {
             if (call.isCancelled()) {
                 return;
             }
@@ -215,26 +217,26 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                 call.onCompleted();
                 return;
             }
-            owesNext.set(true);
+            nextPending.set(true);
             if (call.isReady()) {
-                ready();
+                onReady();
             }
         }
 
         @Override
-        public void waiting(long millis, String why) {}
+        public void onWaiting(long millis, String reason) {}
 
-        private void ready() {
-            GenerationRun asking = run;
-            if (asking != null && owesNext.compareAndSet(true, false)) {
-                asking.next();
+        private void onReady() {
+            GenerationRun current = run;
+            if (current != null && nextPending.compareAndSet(true, false)) {
+                current.requestNext();
             }
         }
 
-        private void gone() {
-            GenerationRun cancelling = run;
-            if (cancelling != null) {
-                cancelling.cancel();
+        private void onCancelled() {
+            GenerationRun current = run;
+            if (current != null) {
+                current.cancel();
             }
         }
     }

@@ -6,38 +6,42 @@ import java.util.Set;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 
-/** Finds rules that a caller's grammar names and lacks, before a worker stumbles over them. */
+/**
+ * Checks a caller's GBNF grammar for unbalanced brackets and undefined rules before it reaches a
+ * worker.
+ */
 final class GrammarValidator {
-    private static final Pattern DEFINED = Pattern.compile("([A-Za-z0-9-]+)\\s*::=");
-    private static final Pattern NAMED = Pattern.compile("[A-Za-z0-9-]+");
-    private static final String OPENS = "\"[{<";
-    private static final String CLOSES = "\"]}>";
+    private static final Pattern RULE_DEFINITION = Pattern.compile("([A-Za-z0-9-]+)\\s*::=");
+    private static final Pattern RULE_NAME = Pattern.compile("[A-Za-z0-9-]+");
+    private static final String OPENERS = "\"[{<";
+    private static final String CLOSERS = "\"]}>";
 
     private GrammarValidator() {}
 
-    /** What is wrong, as the end of a sentence; empty if nothing is. */
-    static Optional<String> fault(String grammar) {
+    /** Returns the error as a phrase such as "has an unmatched bracket"; empty if there is none. */
+    static Optional<String> findError(String grammar) {
         StringBuilder names = new StringBuilder();
-        int open = 0;
-        for (int at = 0; at < grammar.length(); at++) {
-            char now = grammar.charAt(at);
-            int kind = OPENS.indexOf(now);
+        int depth = 0;
+        for (int index = 0; index < grammar.length(); index++) {
+            char c = grammar.charAt(index);
+            int kind = OPENERS.indexOf(c);
             if (kind >= 0) {
-                at = end(grammar, at + 1, CLOSES.charAt(kind));
+                index = findClosing(grammar, index + 1, CLOSERS.charAt(kind));
                 names.append(' ');
             } else {
-                names.append(now);
-                open += now == '(' ? 1 : now == ')' ? -1 : 0;
+                names.append(c);
+                depth += c == '(' ? 1 : c == ')' ? -1 : 0;
             }
-            if (open < 0 || at >= grammar.length()) {
+            if (depth < 0 || index >= grammar.length()) {
                 return Optional.of("has a bracket or quotation mark without its other");
             }
         }
         Set<String> defined = new HashSet<>();
-        DEFINED.matcher(names).results().forEach(rule -> defined.add(rule.group(1)));
-        return open > 0
+        RULE_DEFINITION.matcher(names).results().forEach(rule -> defined.add(rule.group(1)));
+        return depth > 0
                 ? Optional.of("has a bracket without its other")
-                : NAMED.matcher(names)
+                : RULE_NAME
+                        .matcher(names)
                         .results()
                         .map(MatchResult::group)
                         .filter(name -> !defined.contains(name))
@@ -45,11 +49,11 @@ final class GrammarValidator {
                         .map("names a rule %s that it lacks"::formatted);
     }
 
-    private static int end(String grammar, int from, char close) {
-        int at = from;
-        while (at < grammar.length() && grammar.charAt(at) != close) {
-            at += grammar.charAt(at) == '\\' ? 2 : 1;
+    private static int findClosing(String grammar, int from, char close) {
+        int index = from;
+        while (index < grammar.length() && grammar.charAt(index) != close) {
+            index += grammar.charAt(index) == '\\' ? 2 : 1;
         }
-        return at;
+        return index;
     }
 }

@@ -12,67 +12,68 @@ import java.util.Set;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * The form and the functions that a caller over gRPC asks for, made into the grammar that one over
- * HTTP gets.
+ * Converts the response format and tools of a gRPC request into the same grammar that an HTTP
+ * request gets.
  */
 final class GrpcResponseFormat {
     private GrpcResponseFormat() {}
 
     /**
-     * The request with a grammar in place of the form; one that has a grammar already keeps it.
+     * Replaces the request's response format with a grammar, unless it has a grammar already.
      *
-     * @throws InvalidRequestException for the first fault found
+     * @throws InvalidRequestException for the first error found
      */
-    static GenerateRequest settled(GenerateRequest request) {
-        String form =
+    static GenerateRequest withGrammar(GenerateRequest request) {
+        String textGrammar =
                 switch (request.getFormCase()) {
                     case FORM_NOT_SET -> "";
                     case JSON_OBJECT -> SchemaGrammar.anyObject();
                     case JSON_SCHEMA ->
                             SchemaGrammar.of(
-                                    object(request.getJsonSchema(), "json_schema"), "json_schema");
+                                    parseSchema(request.getJsonSchema(), "json_schema"),
+                                    "json_schema");
                 };
-        GenerateRequest.Builder settled = request.toBuilder().clearForm();
+        GenerateRequest.Builder builder = request.toBuilder().clearForm();
         if (request.getSampling().getGrammar().isEmpty()) {
             ToolReader.Tools tools =
-                    new ToolReader.Tools(offered(request.getChat()), List.of(), true);
-            settled.getSamplingBuilder().setGrammar(tools.grammar(form));
+                    new ToolReader.Tools(readTools(request.getChat()), List.of(), true);
+            builder.getSamplingBuilder().setGrammar(tools.grammar(textGrammar));
         }
-        return settled.build();
+        return builder.build();
     }
 
-    private static List<ToolReader.Tool> offered(Chat chat) {
+    private static List<ToolReader.Tool> readTools(Chat chat) {
         List<ToolReader.Tool> offered = new ArrayList<>();
         Set<String> names = new HashSet<>();
         for (int i = 0; i < Math.min(chat.getToolsCount(), Limits.MAX_TOOLS); i++) {
             ChatTool tool = chat.getTools(i);
-            String at = "tools[" + i + "]";
-            ToolReader.checkName(tool.getName(), at);
+            String path = "tools[" + i + "]";
+            ToolReader.checkName(tool.getName(), path);
             if (!names.add(tool.getName())) {
                 throw new InvalidRequestException(
-                        at + ".name", at + ".name is that of an earlier function.");
+                        path + ".name", path + ".name is that of an earlier function.");
             }
             ObjectNode parameters =
                     tool.getParameters().isEmpty()
                             ? null
-                            : object(tool.getParameters(), at + ".parameters");
+                            : parseSchema(tool.getParameters(), path + ".parameters");
             offered.add(
                     new ToolReader.Tool(
-                            at,
+                            path,
                             tool.getName(),
                             tool.getDescription(),
-                            ToolReader.parameters(parameters, at + ".parameters"),
+                            ToolReader.parameters(parameters, path + ".parameters"),
                             false));
         }
         return offered;
     }
 
-    /** A JSON schema that comes as text. */
-    static ObjectNode object(String json, String at) {
+    /** Parses a JSON schema given as a string. */
+    static ObjectNode parseSchema(String json, String path) {
         try {
             return Json.object(json.getBytes(StandardCharsets.UTF_8));
         } catch (InvalidRequestException malformed) {
-            throw new InvalidRequestException(at, at + " must be a JSON schema, an object.");
+            throw new InvalidRequestException(path, path + " must be a JSON schema, an object.");
         }
     }
 }

@@ -7,17 +7,17 @@ import java.util.TreeMap;
 import tools.jackson.databind.JsonNode;
 
 /**
- * A form of the answer, as llama-server, vLLM and SGLang let their callers ask for it beside {@code
+ * An output constraint from the fields that llama-server, vLLM and SGLang offer besides {@code
  * response_format}.
  *
- * @param name the request's field that asks for it
- * @param grammar what the answer is held to
+ * @param field the request field that specifies it
+ * @param grammar the GBNF that constrains the output
  */
-record GuidedDecoding(String name, String grammar) {
-    /** vLLM's newer field: an object of one of the kinds below, and settings of its own. */
-    private static final String OUTPUTS = "structured_outputs";
+record GuidedDecoding(String field, String grammar) {
+    /** vLLM's newer field: an object with one constraint and vLLM's own settings. */
+    private static final String STRUCTURED_OUTPUTS = "structured_outputs";
 
-    private static final Map<String, String> KINDS =
+    private static final Map<String, String> KIND_BY_FIELD =
             new TreeMap<>(
                     Map.of(
                             "grammar", "grammar",
@@ -28,23 +28,22 @@ record GuidedDecoding(String name, String grammar) {
                             "guided_json", "json",
                             "guided_regex", "regex"));
 
-    /** The fields that are read here. */
-    static List<String> names() {
-        List<String> names = new ArrayList<>(KINDS.keySet());
-        names.add(OUTPUTS);
+    static List<String> fieldNames() {
+        List<String> names = new ArrayList<>(KIND_BY_FIELD.keySet());
+        names.add(STRUCTURED_OUTPUTS);
         return names;
     }
 
-    /** All that a request asks for; what is empty asks for nothing. */
-    static List<GuidedDecoding> all(JsonFields fields) {
-        List<GuidedDecoding> all = new ArrayList<>();
-        for (Map.Entry<String, String> known : KINDS.entrySet()) {
-            JsonNode value = fields.get(known.getKey());
+    /** Returns all constraints in a request, ignoring empty ones. */
+    static List<GuidedDecoding> readAll(JsonFields fields) {
+        List<GuidedDecoding> constraints = new ArrayList<>();
+        for (Map.Entry<String, String> entry : KIND_BY_FIELD.entrySet()) {
+            JsonNode value = fields.get(entry.getKey());
             if (value != null) {
-                all.add(of(known.getKey(), known.getValue(), value, known.getKey()));
+                constraints.add(of(entry.getKey(), entry.getValue(), value, entry.getKey()));
             }
         }
-        JsonFields outputs = fields.inner(OUTPUTS);
+        JsonFields outputs = fields.nested(STRUCTURED_OUTPUTS);
         if (outputs != null) {
             for (String kind :
                     List.of(
@@ -56,48 +55,50 @@ record GuidedDecoding(String name, String grammar) {
                             "structural_tag")) {
                 JsonNode value = outputs.get(kind);
                 if (value != null) {
-                    all.add(of(OUTPUTS, kind, value, OUTPUTS + "." + kind));
+                    constraints.add(
+                            of(STRUCTURED_OUTPUTS, kind, value, STRUCTURED_OUTPUTS + "." + kind));
                 }
             }
         }
-        all.removeIf(form -> form.grammar.isEmpty());
-        return all;
+        constraints.removeIf(constraint -> constraint.grammar.isEmpty());
+        return constraints;
     }
 
-    private static GuidedDecoding of(String name, String kind, JsonNode value, String at) {
+    private static GuidedDecoding of(String field, String kind, JsonNode value, String path) {
         String grammar =
                 switch (kind) {
-                    case "json" -> schema(value, at);
+                    case "json" -> schemaGrammar(value, path);
                     case "json_object" -> value.asBoolean(false) ? SchemaGrammar.anyObject() : "";
-                    case "regex" -> pattern(JsonFields.text(value, at), at);
-                    case "choice" -> choice(value, at);
-                    case "grammar" -> ResponseFormat.checked(JsonFields.text(value, at), at);
-                    default -> throw new InvalidRequestException(at, at + " is not supported.");
+                    case "regex" -> regexGrammar(JsonFields.text(value, path), path);
+                    case "choice" -> choiceGrammar(value, path);
+                    case "grammar" ->
+                            ResponseFormat.validateGrammar(JsonFields.text(value, path), path);
+                    default -> throw new InvalidRequestException(path, path + " is not supported.");
                 };
-        return new GuidedDecoding(name, grammar);
+        return new GuidedDecoding(field, grammar);
     }
 
-    /** Of a JSON schema, which some callers send as text. */
-    static String schema(JsonNode schema, String at) {
+    /** Returns the grammar for a JSON schema, which some callers send as a string. */
+    static String schemaGrammar(JsonNode schema, String path) {
         return SchemaGrammar.of(
                 schema.isString()
-                        ? GrpcResponseFormat.object(JsonFields.text(schema, at), at)
+                        ? GrpcResponseFormat.parseSchema(JsonFields.text(schema, path), path)
                         : schema,
-                at);
+                path);
     }
 
-    private static String pattern(String pattern, String at) {
-        return pattern.isEmpty() ? "" : "root ::= " + PatternGrammar.ofText(pattern, at) + "\n";
+    private static String regexGrammar(String pattern, String path) {
+        return pattern.isEmpty() ? "" : "root ::= " + PatternGrammar.ofText(pattern, path) + "\n";
     }
 
-    private static String choice(JsonNode choices, String at) {
+    private static String choiceGrammar(JsonNode choices, String path) {
         if (!choices.isArray()) {
-            throw new InvalidRequestException(at, at + " must be an array of texts.");
+            throw new InvalidRequestException(path, path + " must be an array of texts.");
         }
-        List<String> texts = new ArrayList<>();
+        List<String> literals = new ArrayList<>();
         for (JsonNode choice : choices) {
-            texts.add(JsonRules.literal(JsonFields.text(choice, at)));
+            literals.add(JsonRules.literal(JsonFields.text(choice, path)));
         }
-        return texts.isEmpty() ? "" : "root ::= " + String.join(" | ", texts) + "\n";
+        return literals.isEmpty() ? "" : "root ::= " + String.join(" | ", literals) + "\n";
     }
 }

@@ -16,18 +16,19 @@ import io.netty.handler.codec.http.HttpVersion;
 import io.netty.handler.codec.http.LastHttpContent;
 
 /**
- * Answers requests that offer an upgrade to HTTP/2 in HTTP/1.1, as RFC 9113 lets servers do; who
- * begins in HTTP/2, as gRPC does, is served in HTTP/2. The JDK's client offers it with its first
- * requests; where that was accepted, replies of several frames now and then broke off (one in some
- * thousand on a busy machine).
+ * Ignores offers to upgrade to HTTP/2 and responds in HTTP/1.1, as RFC 9113 allows. Clients that
+ * start in HTTP/2, such as gRPC, are still served in HTTP/2. The JDK's client offers the upgrade on
+ * its first requests, and accepting it truncates about one in a few thousand multi-frame responses
+ * on a busy machine.
  *
- * <p>The server makes its HTTP/1.1 codec, and behind it what would accept, when it has seen the
- * first four bytes. So it is shown these alone, and what comes next meets a handler in between.
+ * <p>The server installs its HTTP/1.1 codec and upgrade handler after seeing the first four bytes.
+ * This handler therefore forwards only those bytes, and inserts a filter between the two before it
+ * forwards the rest.
  */
 final class H2cUpgradeBlocker extends ChannelInboundHandlerAdapter {
-    private static final int TELLING_BYTES = 4;
+    private static final int DETECTION_BYTES = 4;
 
-    private int shown;
+    private int forwardedBytes;
 
     @Override
     public void channelRead(ChannelHandlerContext ctx, Object message) {
@@ -35,11 +36,11 @@ final class H2cUpgradeBlocker extends ChannelInboundHandlerAdapter {
             ctx.fireChannelRead(message);
             return;
         }
-        int first = Math.min(bytes.readableBytes(), TELLING_BYTES - shown);
-        shown += first;
-        ByteBuf telling = bytes.readRetainedSlice(first);
-        ctx.fireChannelRead(telling);
-        if (shown == TELLING_BYTES) {
+        int prefixLength = Math.min(bytes.readableBytes(), DETECTION_BYTES - forwardedBytes);
+        forwardedBytes += prefixLength;
+        ByteBuf prefix = bytes.readRetainedSlice(prefixLength);
+        ctx.fireChannelRead(prefix);
+        if (forwardedBytes == DETECTION_BYTES) {
             ChannelPipeline pipeline = ctx.pipeline();
             ChannelHandlerContext codec = pipeline.context(CombinedChannelDuplexHandler.class);
             if (codec != null) {
@@ -55,28 +56,28 @@ final class H2cUpgradeBlocker extends ChannelInboundHandlerAdapter {
     }
 
     /**
-     * Takes the offer out of requests. Of those in HTTP/1.0, as nginx makes them by default, it
-     * also keeps chunks away: there an answer ends with the connection.
+     * Removes the Upgrade header from requests. For HTTP/1.0 requests, nginx's default, it also
+     * disables chunked encoding and ends the response by closing the connection.
      */
     private static final class UpgradeHeaderRemover extends ChannelDuplexHandler {
-        private boolean old;
+        private boolean http10;
 
         @Override
         public void channelRead(ChannelHandlerContext ctx, Object message) {
             if (message instanceof HttpRequest request) {
                 request.headers().remove(HttpHeaderNames.UPGRADE);
-                old = request.protocolVersion().equals(HttpVersion.HTTP_1_0);
+                http10 = request.protocolVersion().equals(HttpVersion.HTTP_1_0);
             }
             ctx.fireChannelRead(message);
         }
 
         @Override
         public void write(ChannelHandlerContext ctx, Object message, ChannelPromise promise) {
-            if (old && message instanceof HttpResponse response) {
+            if (http10 && message instanceof HttpResponse response) {
                 response.headers().remove(HttpHeaderNames.TRANSFER_ENCODING);
                 response.headers().set(HttpHeaderNames.CONNECTION, HttpHeaderValues.CLOSE);
             }
-            if (old && message instanceof LastHttpContent) {
+            if (http10 && message instanceof LastHttpContent) {
                 promise.addListener(ChannelFutureListener.CLOSE);
             }
             var _ = ctx.write(message, promise);

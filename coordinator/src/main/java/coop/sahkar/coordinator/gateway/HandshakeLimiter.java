@@ -12,53 +12,53 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Hangs up on connections whose handshake takes too long, and on those for which there is no room.
- * It goes to the end of the pipeline, where it hears how the handshake went.
+ * Closes connections whose TLS handshake times out, or that exceed the limit on pending handshakes.
+ * It must be last in the pipeline, where it receives the handshake's completion event.
  */
 final class HandshakeLimiter extends ChannelInboundHandlerAdapter {
-    private final HalfOpen halfOpen;
+    private final HalfOpen pendingHandshakes;
     private final Runnable onRefusal;
     private final Time time;
 
-    HandshakeLimiter(HalfOpen halfOpen, Runnable onRefusal, Time time) {
-        this.halfOpen = halfOpen;
+    HandshakeLimiter(HalfOpen pendingHandshakes, Runnable onRefusal, Time time) {
+        this.pendingHandshakes = pendingHandshakes;
         this.onRefusal = onRefusal;
         this.time = time;
     }
 
     @Override
     public void channelActive(ChannelHandlerContext ctx) {
-        SocketAddress from = ctx.channel().remoteAddress();
-        if (!halfOpen.entered(from)) {
+        SocketAddress remote = ctx.channel().remoteAddress();
+        if (!pendingHandshakes.entered(remote)) {
             onRefusal.run();
             var _ = ctx.close();
             return;
         }
-        ctx.pipeline().addLast(new HandshakeMonitor(from));
+        ctx.pipeline().addLast(new HandshakeMonitor(remote));
         ctx.fireChannelActive();
         ctx.pipeline().remove(this);
     }
 
     private final class HandshakeMonitor extends ChannelInboundHandlerAdapter {
-        private final SocketAddress from;
-        private @Nullable Future<?> limit;
+        private final SocketAddress remote;
+        private @Nullable Future<?> timeout;
         private boolean done;
 
-        HandshakeMonitor(SocketAddress from) {
-            this.from = from;
+        HandshakeMonitor(SocketAddress remote) {
+            this.remote = remote;
         }
 
         @Override
         public void handlerAdded(ChannelHandlerContext ctx) {
-            limit =
+            timeout =
                     time.timer()
                             .schedule(
-                                    () -> ctx.executor().execute(() -> timedOut(ctx)),
+                                    () -> ctx.executor().execute(() -> onTimeout(ctx)),
                                     time.stretch(NodeTls.HANDSHAKE_MILLIS),
                                     TimeUnit.MILLISECONDS);
         }
 
-        private void timedOut(ChannelHandlerContext ctx) {
+        private void onTimeout(ChannelHandlerContext ctx) {
             // The handshake may have ended while this task waited for the event loop.
             if (!done) {
                 refuse(ctx);
@@ -67,16 +67,16 @@ final class HandshakeLimiter extends ChannelInboundHandlerAdapter {
 
         private void refuse(ChannelHandlerContext ctx) {
             onRefusal.run();
-            done();
+            finish();
             var _ = ctx.close();
         }
 
-        private void done() {
+        private void finish() {
             if (!done) {
                 done = true;
-                halfOpen.left(from);
-                if (limit != null) {
-                    limit.cancel(false);
+                pendingHandshakes.left(remote);
+                if (timeout != null) {
+                    timeout.cancel(false);
                 }
             }
         }
@@ -85,7 +85,7 @@ final class HandshakeLimiter extends ChannelInboundHandlerAdapter {
         public void userEventTriggered(ChannelHandlerContext ctx, Object event) {
             if (event instanceof SslHandshakeCompletionEvent handshake) {
                 if (handshake.isSuccess()) {
-                    done();
+                    finish();
                 } else {
                     refuse(ctx);
                 }
@@ -95,7 +95,7 @@ final class HandshakeLimiter extends ChannelInboundHandlerAdapter {
 
         @Override
         public void channelInactive(ChannelHandlerContext ctx) {
-            done();
+            finish();
             ctx.fireChannelInactive();
         }
     }

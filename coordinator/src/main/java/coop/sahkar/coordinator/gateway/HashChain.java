@@ -5,31 +5,31 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import javax.crypto.Mac;
 
-/** Keyed hashes, each of all that was said before it. Owned by one thread. */
+/** A chain of keyed hashes, each covering all input before it. Confined to one thread. */
 final class HashChain {
     private final Mac mac;
 
     HashChain(HmacSecret key) {
-        this.mac = key.mac();
+        this.mac = key.newMac();
     }
 
-    void say(byte[] bytes, int from, int count) {
+    void update(byte[] bytes, int from, int count) {
         mac.update(bytes, from, count);
     }
 
-    void say(String text) {
+    void update(String text) {
         mac.update(text.getBytes(StandardCharsets.UTF_8));
     }
 
-    /** With its length, so that two texts cannot pass for two others. */
-    void sayWhole(String text) {
+    /** Adds a length-prefixed text, so that field boundaries are unambiguous. */
+    void updateWithLength(String text) {
         byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
         mac.update(ByteBuffer.allocate(Integer.BYTES).putInt(bytes.length).flip());
         mac.update(bytes);
     }
 
-    /** The hash of all that was said so far; what is said next is hashed with it. */
-    ByteBuffer link() {
+    /** Returns the hash of all input so far, and chains it into the next hash. */
+    ByteBuffer nextHash() {
         byte[] hash = mac.doFinal();
         mac.update(hash);
         return ByteBuffer.wrap(hash);

@@ -19,13 +19,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** One call of Head.Run. Events come only as they are asked for, on gRPC's threads. */
+/** One {@code Head.Run} call. Events arrive only on request, on gRPC's threads. */
 final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEvent> {
-    /** Where the call's events go. */
+    /** Receives the call's events. */
     interface Receiver {
-        void received(HeadCall call, GenerationEvent event);
+        void onEvent(HeadCall call, GenerationEvent event);
 
-        void ended(HeadCall call, Status status);
+        void onClose(HeadCall call, Status status);
     }
 
     private final String workerId;
@@ -64,75 +64,78 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
     }
 
     /**
-     * Asks the head whether it is there.
+     * Probes the head for liveness.
      *
-     * @param answerMillis the timeout, before the timeout factor is applied
-     * @param answer true if it is; called once, on any thread
+     * @param timeoutMillis the timeout, before the timeout factor is applied
+     * @param onResult called once, on any thread, with true if the head is alive
      */
-    void probe(long answerMillis, ScheduledExecutorService timer, Consumer<Boolean> answer) {
-        HeadConnection line = channel;
-        if (line == null) {
-            answer.accept(false);
+    void probe(long timeoutMillis, ScheduledExecutorService timer, Consumer<Boolean> onResult) {
+        HeadConnection connection = channel;
+        if (connection == null) {
+            onResult.accept(false);
             return;
         }
-        long before = line.heard();
-        LivenessProbe inquiry =
+        long receivedBefore = connection.receivedCount();
+        LivenessProbe probe =
                 new LivenessProbe(
-                        () -> line.heard() > before,
-                        line::whenCaughtUp,
-                        then -> {
+                        () -> connection.receivedCount() > receivedBefore,
+                        connection::whenCaughtUp,
+                        task -> {
                             var _ =
                                     timer.schedule(
-                                            then,
-                                            time.stretch(answerMillis),
+                                            task,
+                                            time.stretch(timeoutMillis),
                                             TimeUnit.MILLISECONDS);
                         },
-                        answer);
-        HeadGrpc.newStub(line)
-                .withDeadlineAfter(time.stretch(GatewayLimits.PROBE_MILLIS), TimeUnit.MILLISECONDS)
-                .probe(HeadProbe.getDefaultInstance(), new ProbeObserver(inquiry));
-        inquiry.asked();
+                        onResult);
+        HeadGrpc.newStub(connection)
+                .withDeadlineAfter(
+                        time.stretch(GatewayLimits.PROBE_TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
+                .probe(HeadProbe.getDefaultInstance(), new ProbeObserver(probe));
+        probe.start();
     }
 
-    /** Hears whether a head is there. One that does not know the question is. */
-    private record ProbeObserver(LivenessProbe inquiry) implements StreamObserver<HeadProbeAnswer> {
+    /** Receives the probe's result. A head that does not implement the RPC is alive. */
+    private record ProbeObserver(LivenessProbe probe) implements StreamObserver<HeadProbeAnswer> {
         @Override
-        public void onNext(HeadProbeAnswer here) {}
+        public void onNext(HeadProbeAnswer response) {}
 
         @Override
         public void onError(Throwable failure) {
             Status.Code code = Status.fromThrowable(failure).getCode();
-            inquiry.answered(code == Status.Code.UNIMPLEMENTED);
+            probe.complete(code == Status.Code.UNIMPLEMENTED);
         }
 
         @Override
         public void onCompleted() {
-            inquiry.answered(true);
+            probe.complete(true);
         }
     }
 
-    /** Asks for one more event. */
-    void request() {
+    void requestNext() {
         if (stream != null) {
             stream.request(1);
         }
     }
 
-    /** Hangs up for good; the head frees the session in all stages. */
-    void cancel(String why) {
-        HeadConnection there = channel;
-        if (there != null && stream != null) {
-            HeadGrpc.newStub(there)
+    /** Cancels the call and stops the generation; the head frees the session in all stages. */
+    void cancel(String reason) {
+        HeadConnection connection = channel;
+        if (connection != null && stream != null) {
+            HeadGrpc.newStub(connection)
                     .withDeadlineAfter(
-                            time.stretch(GatewayLimits.STOP_MILLIS), TimeUnit.MILLISECONDS)
+                            time.stretch(GatewayLimits.STOP_TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
                     .stop(
                             StopRequest.newBuilder().setTicket(ticket).build(),
                             new IgnoringObserver());
         }
-        abandon(why);
+        abandon(reason);
     }
 
-    /** Where the word does not get through, the head stops by itself in some seconds. */
+    /**
+     * Ignores the result of {@code Stop}: if the request is lost, the head stops by itself within
+     * seconds.
+     */
     private static final class IgnoringObserver implements StreamObserver<StopReply> {
         @Override
         public void onNext(StopReply reply) {}
@@ -144,10 +147,13 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
         public void onCompleted() {}
     }
 
-    /** Hangs up, and leaves the head to whoever asks for it through another coordinator. */
-    void abandon(String why) {
+    /**
+     * Cancels the call but leaves the generation running, so that another coordinator can resume
+     * it.
+     */
+    void abandon(String reason) {
         if (stream != null) {
-            stream.cancel(why, null);
+            stream.cancel(reason, null);
         }
     }
 
@@ -159,16 +165,16 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
 
     @Override
     public void onNext(GenerationEvent event) {
-        receiver.received(this, event);
+        receiver.onEvent(this, event);
     }
 
     @Override
     public void onError(Throwable failure) {
-        receiver.ended(this, Status.fromThrowable(failure));
+        receiver.onClose(this, Status.fromThrowable(failure));
     }
 
     @Override
     public void onCompleted() {
-        receiver.ended(this, Status.OK);
+        receiver.onClose(this, Status.OK);
     }
 }

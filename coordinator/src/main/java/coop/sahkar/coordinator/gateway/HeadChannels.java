@@ -13,8 +13,8 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Connections to heads, one for each worker at its endpoint, the least recently used dropped when
- * there are too many. Dropping lets the calls of a connection end first. Thread-safe.
+ * An LRU cache of connections to heads, one per worker and endpoint. An evicted connection lets its
+ * running calls finish. Thread-safe.
  */
 final class HeadChannels implements AutoCloseable {
     private final LinkedHashMap<Peer, HeadConnection> byPeer = new LinkedHashMap<>(16, 0.75f, true);
@@ -25,40 +25,37 @@ final class HeadChannels implements AutoCloseable {
 
     private record Peer(String workerId, String endpoint) {}
 
-    /**
-     * @param transport how heads are dialled
-     */
     HeadChannels(Transport transport, Time time) {
         this.transport = transport;
         this.time = time;
     }
 
     /**
-     * The connection to a head; made without waiting.
+     * Returns the connection to a head without blocking.
      *
-     * @param workerId whose head is expected there
+     * @param workerId the worker expected at the endpoint
      * @param endpoint {@code host:port}
-     * @throws IllegalArgumentException if it is not one
+     * @throws IllegalArgumentException if the endpoint is malformed
      */
-    synchronized HeadConnection to(String workerId, String endpoint) {
+    synchronized HeadConnection get(String workerId, String endpoint) {
         if (closed) {
             throw new IllegalStateException("the gateway is closed");
         }
         Peer peer = new Peer(workerId, endpoint);
-        HeadConnection known = byPeer.get(peer);
-        if (known != null) {
-            return known;
+        HeadConnection cached = byPeer.get(peer);
+        if (cached != null) {
+            return cached;
         }
-        HeadConnection made = new HeadConnection(connect(peer), loops);
-        byPeer.put(peer, made);
+        HeadConnection created = new HeadConnection(connect(peer), loops);
+        byPeer.put(peer, created);
         if (byPeer.size() > GatewayLimits.MAX_HEAD_CHANNELS) {
             byPeer.pollFirstEntry().getValue().shutdown();
         }
-        return made;
+        return created;
     }
 
-    /** Forgets a connection that failed, so that the next call does not wait out its back-off. */
-    synchronized void drop(String workerId, String endpoint) {
+    /** Evicts a failed connection, so that the next call does not wait for its backoff. */
+    synchronized void evict(String workerId, String endpoint) {
         HeadConnection failed = byPeer.remove(new Peer(workerId, endpoint));
         if (failed != null) {
             failed.shutdown();
@@ -90,7 +87,7 @@ final class HeadChannels implements AutoCloseable {
         int port = Integer.parseInt(endpoint, colon + 1, endpoint.length(), 10);
         return transport
                 .secure(
-                        loops.carrying(NettyChannelBuilder.forAddress(host, port)),
+                        loops.configure(NettyChannelBuilder.forAddress(host, port)),
                         PeerRule.worker(peer.workerId()))
                 .proxyDetector(_ -> null)
                 .withOption(

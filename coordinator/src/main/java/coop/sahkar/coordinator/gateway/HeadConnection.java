@@ -10,14 +10,14 @@ import io.grpc.MethodDescriptor;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * The connection to a head, which also knows whether anything comes over it, whatever call it is
- * for: that a head is there is said by each word of it. Thread-safe.
+ * The connection to a head. It counts inbound messages across all calls, because any message proves
+ * that the head is alive. Thread-safe.
  */
 final class HeadConnection extends Channel {
     private final ManagedChannel channel;
     private final HeadEventLoops loops;
-    private final AtomicLong heard = new AtomicLong();
-    private final ClientStreamTracer.Factory ears =
+    private final AtomicLong receivedCount = new AtomicLong();
+    private final ClientStreamTracer.Factory tracerFactory =
             new ClientStreamTracer.Factory() {
                 @Override
                 public ClientStreamTracer newClientStreamTracer(
@@ -31,30 +31,30 @@ final class HeadConnection extends Channel {
         this.loops = loops;
     }
 
-    /** Called by the network's thread, before anybody deals with what came. */
+    /** Runs on the event loop, before the message is dispatched. */
     private final class InboundCounter extends ClientStreamTracer {
         @Override
         public void inboundMessage(int number) {
-            heard.incrementAndGet();
+            receivedCount.incrementAndGet();
         }
 
         @Override
         public void inboundTrailers(Metadata trailers) {
-            heard.incrementAndGet();
+            receivedCount.incrementAndGet();
         }
     }
 
-    /** How many messages and ends of calls have come. */
-    long heard() {
-        return heard.get();
+    /** Returns the number of messages and trailers received. */
+    long receivedCount() {
+        return receivedCount.get();
     }
 
-    /** Runs something when all that had come and was to be sent by now is read and written. */
-    void whenCaughtUp(Runnable then) {
-        loops.whenCaughtUp(then);
+    /** Runs a task after all currently pending reads and writes are done. */
+    void whenCaughtUp(Runnable task) {
+        loops.whenCaughtUp(task);
     }
 
-    /** Lets running calls end. */
+    /** Shuts down gracefully, letting running calls finish. */
     void shutdown() {
         channel.shutdown();
     }
@@ -65,7 +65,7 @@ final class HeadConnection extends Channel {
 
     @Override
     public <Q, A> ClientCall<Q, A> newCall(MethodDescriptor<Q, A> method, CallOptions options) {
-        return channel.newCall(method, options.withStreamTracerFactory(ears));
+        return channel.newCall(method, options.withStreamTracerFactory(tracerFactory));
     }
 
     @Override

@@ -15,7 +15,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** The network's threads of the connections to heads. Thread-safe. */
+/** The Netty event loops of the connections to heads. Thread-safe. */
 final class HeadEventLoops implements AutoCloseable {
     private static final int THREADS = Math.min(4, Runtime.getRuntime().availableProcessors());
 
@@ -26,27 +26,27 @@ final class HeadEventLoops implements AutoCloseable {
                     new DefaultThreadFactory("gateway-heads", true),
                     epoll ? EpollIoHandler.newFactory() : NioIoHandler.newFactory());
 
-    NettyChannelBuilder carrying(NettyChannelBuilder builder) {
+    NettyChannelBuilder configure(NettyChannelBuilder builder) {
         return builder.eventLoopGroup(group)
                 .channelType(epoll ? EpollSocketChannel.class : NioSocketChannel.class);
     }
 
     /**
-     * Runs something once each thread has done what lies before it by now: however late this
-     * process is, that is how late.
+     * Runs a task after every event loop has handled its pending work, so that the delay equals
+     * this process's own lag.
      */
-    void whenCaughtUp(Runnable then) {
-        AtomicInteger behind = new AtomicInteger(THREADS);
-        Runnable passed =
+    void whenCaughtUp(Runnable task) {
+        AtomicInteger remaining = new AtomicInteger(THREADS);
+        Runnable countDown =
                 () -> {
-                    if (behind.decrementAndGet() == 0) {
-                        then.run();
+                    if (remaining.decrementAndGet() == 0) {
+                        task.run();
                     }
                 };
         for (EventExecutor executor : group) {
             SingleThreadEventLoop loop = (SingleThreadEventLoop) executor;
             // A task queued after an iteration runs only after the next poll of the sockets.
-            Runnable afterPoll = () -> submit(loop, passed);
+            Runnable afterPoll = () -> submit(loop, countDown);
             submit(loop, () -> submit(loop::executeAfterEventLoopIteration, afterPoll));
         }
     }

@@ -3,49 +3,52 @@ package coop.sahkar.coordinator.gateway;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a generation has to do with a head that is about to leave: another is looked for again and
- * again, and the old one hangs up when that one has said something. Used by one thread.
+ * Tracks the handover from a head that is about to leave. The generation looks for a successor
+ * periodically, and cancels the old head's call once the successor has responded. Confined to one
+ * thread.
  */
 final class HeadHandover {
-    /** Pause between two looks for a successor. */
-    private static final int AGAIN_MILLIS = 500;
+    /** The interval between attempts to find a successor. */
+    private static final int RETRY_MILLIS = 500;
 
-    private @Nullable HeadCall before;
-    private boolean leaves;
-    private long lookedMillis;
+    private @Nullable HeadCall oldHead;
+    private boolean leaving;
+    private long lastAttemptMillis;
 
-    /** The head of the present route says that it is about to leave. */
-    void said() {
-        leaves = true;
+    /** The current head has announced that it is leaving. */
+    void onLeaving() {
+        leaving = true;
     }
 
-    /** A new head was called, which has said nothing of the kind. */
-    void called() {
-        leaves = false;
+    /** A new head was called; it has not announced that it is leaving. */
+    void onNewHead() {
+        leaving = false;
     }
 
-    /** Whether it is time to look for a successor again. */
-    boolean due(long nowMillis) {
-        return leaves && nowMillis - lookedMillis >= AGAIN_MILLIS;
+    /** True if it is time to look for a successor again. */
+    boolean isAttemptDue(long nowMillis) {
+        return leaving && nowMillis - lastAttemptMillis >= RETRY_MILLIS;
     }
 
-    /** A successor was looked for. */
-    void looked(long nowMillis) {
-        lookedMillis = nowMillis;
+    /** Records an attempt to find a successor. */
+    void onAttempt(long nowMillis) {
+        lastAttemptMillis = nowMillis;
     }
 
-    /** There is one; the old head is kept until it is let go. */
-    void replaced(HeadCall call) {
-        letGo("its successor was replaced");
-        before = call;
+    /** A successor was found; the old call stays open until {@link #cancelOldHead}. */
+    void onReplaced(HeadCall call) {
+        cancelOldHead("its successor was replaced");
+        oldHead = call;
     }
 
-    /** The old head may hang up: stages know the newer route and ignore its farewell. */
-    void letGo(String why) {
-        HeadCall call = before;
-        before = null;
+    /**
+     * Cancels the old head's call. The stages know the newer route and ignore its close message.
+     */
+    void cancelOldHead(String reason) {
+        HeadCall call = oldHead;
+        oldHead = null;
         if (call != null) {
-            call.cancel(why);
+            call.cancel(reason);
         }
     }
 }

@@ -3,101 +3,99 @@ package coop.sahkar.coordinator.gateway;
 import java.util.ArrayDeque;
 
 /**
- * Notices that a head has fallen silent. Pure: time is an argument, in milliseconds.
+ * A failure detector for the head of a generation. Pure: times are arguments, in milliseconds.
  *
- * <p>A process that was stopped keeps its connections. So after more silence than the head's own
- * pace explains it is asked whether it is there, and it is lost if it does not answer. A head that
- * does may be waiting for a repair: it is left alone, and asked again after twice the time.
+ * <p>A suspended process keeps its connections open. So a head that is silent for longer than its
+ * recent pace explains is probed, and is lost if it does not respond. A head that responds may be
+ * waiting for a repair, so it is probed again only after twice the time.
  */
 public final class HeadMonitor {
-    /** No silence shorter than this is suspicious. */
-    static final long FLOOR_MILLIS = 300;
+    /** The minimum silence before a probe. */
+    static final long MIN_SILENCE_MILLIS = 300;
 
-    /** Before its pace is known, this much is. */
-    static final long FIRST_MILLIS = 2_000;
+    /** The silence before a probe while the head's pace is unknown. */
+    static final long INITIAL_SILENCE_MILLIS = 2_000;
 
-    /** No silence longer than this goes without a question. */
-    static final long CEILING_MILLIS = 10_000;
+    /** The maximum silence before a probe. */
+    static final long MAX_SILENCE_MILLIS = 10_000;
 
-    /** So many times the longest recent pause is silence. */
-    static final int SILENT_PAUSES = 6;
+    /** The silence threshold, as a multiple of the longest recent gap between events. */
+    static final int GAP_MULTIPLIER = 6;
 
-    /** Time to answer; doubled with each head that was given up for this session. */
-    static final long ANSWER_MILLIS = 400;
+    /** The probe timeout; doubles with each head lost in this session. */
+    static final long PROBE_TIMEOUT_MILLIS = 400;
 
-    /** Most doublings of it. */
-    static final int MOST_DOUBLINGS = 4;
+    /** The maximum number of doublings of the probe timeout. */
+    static final int MAX_DOUBLINGS = 4;
 
-    private static final int PAUSES = 8;
+    private static final int GAP_WINDOW = 8;
 
-    private final ArrayDeque<Long> pauses = new ArrayDeque<>();
-    private boolean asking;
-    private int patience;
+    private final ArrayDeque<Long> recentGaps = new ArrayDeque<>();
+    private boolean probing;
+    private int backoffExponent;
     private int headsLost;
-    private long quietMillis;
+    private long silentSinceMillis;
 
-    /** Another head has the session. */
-    public void begun(long nowMillis) {
-        pauses.clear();
-        asking = false;
-        patience = 0;
-        quietMillis = nowMillis;
+    /** Resets the monitor when another head takes over the session. */
+    public void onNewHead(long nowMillis) {
+        recentGaps.clear();
+        probing = false;
+        backoffExponent = 0;
+        silentSinceMillis = nowMillis;
     }
 
     /**
-     * The head said something.
+     * Records an event from the head.
      *
-     * @param pauseMillis how long it was waited for; less than it was silent when the reader was
+     * @param gapMillis how long the event was awaited; shorter than the silence if the client was
      *     slow
      */
-    public void heard(long pauseMillis, long nowMillis) {
-        pauses.addLast(pauseMillis);
-        if (pauses.size() > PAUSES) {
-            pauses.removeFirst();
+    public void onEvent(long gapMillis, long nowMillis) {
+        recentGaps.addLast(gapMillis);
+        if (recentGaps.size() > GAP_WINDOW) {
+            recentGaps.removeFirst();
         }
-        patience = 0;
-        quietMillis = nowMillis;
+        backoffExponent = 0;
+        silentSinceMillis = nowMillis;
     }
 
     /**
-     * Whether the head is to be asked now.
+     * Returns true if the caller should probe the head, and marks the probe as in flight.
      *
-     * @param waitingSinceMillis since when the reader has waited
+     * @param waitingSinceMillis when the client started waiting
      */
-    public boolean suspects(long waitingSinceMillis, long nowMillis) {
-        long silent = nowMillis - Math.max(waitingSinceMillis, quietMillis);
-        if (asking || silent < deadlineMillis()) {
+    public boolean tryStartProbe(long waitingSinceMillis, long nowMillis) {
+        long silentMillis = nowMillis - Math.max(waitingSinceMillis, silentSinceMillis);
+        if (probing || silentMillis < silenceThresholdMillis()) {
             return false;
         }
-        asking = true;
+        probing = true;
         return true;
     }
 
-    /** Time within which the head must answer. */
-    public long answerMillis() {
-        return ANSWER_MILLIS << Math.min(headsLost, MOST_DOUBLINGS);
+    public long probeTimeoutMillis() {
+        return PROBE_TIMEOUT_MILLIS << Math.min(headsLost, MAX_DOUBLINGS);
     }
 
-    /** The head answered: it is there. */
-    public void answered(long nowMillis) {
-        asking = false;
-        quietMillis = nowMillis;
-        if (deadlineMillis() < CEILING_MILLIS) {
-            patience++;
+    public void onProbeSucceeded(long nowMillis) {
+        probing = false;
+        silentSinceMillis = nowMillis;
+        if (silenceThresholdMillis() < MAX_SILENCE_MILLIS) {
+            backoffExponent++;
         }
     }
 
-    /** The head did not answer. */
-    public void lost() {
-        asking = false;
+    public void onProbeFailed() {
+        probing = false;
         headsLost++;
     }
 
-    /** Silence that is waited for now. */
-    long deadlineMillis() {
-        long longest = pauses.stream().mapToLong(Long::longValue).max().orElse(0);
-        long learnt =
-                pauses.isEmpty() ? FIRST_MILLIS : Math.max(FLOOR_MILLIS, SILENT_PAUSES * longest);
-        return Math.min(CEILING_MILLIS, learnt << patience);
+    long silenceThresholdMillis() {
+        long longest = recentGaps.stream().mapToLong(Long::longValue).max().orElse(0);
+        long baseMillis =
+                recentGaps.isEmpty()
+                        ? INITIAL_SILENCE_MILLIS
+                        : Math.max(MIN_SILENCE_MILLIS, GAP_MULTIPLIER * longest);
+        return Math.min(MAX_SILENCE_MILLIS, baseMillis << backoffExponent);
     }
 }

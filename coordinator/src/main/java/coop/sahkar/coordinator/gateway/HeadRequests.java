@@ -6,36 +6,36 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SignedTicket;
 
-/** Writes what is asked of a head. */
+/** Builds the requests sent to a head. */
 final class HeadRequests {
     private HeadRequests() {}
 
     /**
-     * The request for one route: the caller's, and what earlier heads have committed.
+     * Builds the request for one route from the caller's request and the tokens committed by
+     * earlier heads.
      *
-     * @param askedAtMillis Unix time of the caller's request
-     * @param restMillis how long the stages may keep the session for a next turn
+     * @param requestedAtMillis the Unix time of the caller's request
+     * @param cacheMillis how long the stages may cache the session for its next turn
      */
     static RunRequest run(
             SealedTicket ticket,
             GenerateRequest request,
             ResumePlan plan,
-            long askedAtMillis,
-            int restMillis) {
+            long requestedAtMillis,
+            int cacheMillis) {
         return RunRequest.newBuilder()
-                .setTicket(signed(ticket))
+                .setTicket(toWire(ticket))
                 .setRequest(request.toBuilder().clearResume().setModel(ticket.ticket().modelId()))
                 .setOrphanMillis(GatewayLimits.ORPHAN_MILLIS)
                 .addAllCommitted(plan.committed())
                 .setDeliveredBytes(plan.deliveredBytes())
-                .setAskedAtMillis(askedAtMillis)
-                .setTurn(plan.turn())
-                .setRestMillis(restMillis)
+                .setAskedAtMillis(requestedAtMillis)
+                .setTurn(plan.firstEpoch())
+                .setRestMillis(cacheMillis)
                 .build();
     }
 
-    /** A ticket as it goes over the wire. */
-    static SignedTicket signed(SealedTicket ticket) {
+    static SignedTicket toWire(SealedTicket ticket) {
         return SignedTicket.newBuilder()
                 .setTicket(ByteString.copyFrom(ticket.bytes()))
                 .setSignature(ByteString.copyFrom(ticket.signature()))

@@ -12,17 +12,17 @@ import tools.jackson.databind.JsonNode;
  */
 final class HistoryRepairs {
     private boolean inLatestTurn = true;
-    private boolean any;
+    private boolean anyRepaired;
 
     /** Passes each message to {@code reader} with its path, such as {@code messages[2]}. */
     void forEach(JsonNode messages, String field, BiConsumer<JsonNode, String> reader) {
         int last = messages.size() - 1;
-        int question = role(messages, last).equals("assistant") ? last - 1 : last;
-        while (role(messages, question).matches("system|developer")) {
-            question--;
+        int userIndex = role(messages, last).equals("assistant") ? last - 1 : last;
+        while (role(messages, userIndex).matches("system|developer")) {
+            userIndex--;
         }
         for (int i = 0; i <= last; i++) {
-            inLatestTurn = i == last || (i == question && role(messages, i).equals("user"));
+            inLatestTurn = i == last || (i == userIndex && role(messages, i).equals("user"));
             reader.accept(messages.get(i), field + "[" + i + "]");
         }
     }
@@ -41,16 +41,16 @@ final class HistoryRepairs {
         if (inLatestTurn) {
             throw new InvalidRequestException(field, field + " " + problem);
         }
-        repaired();
+        markRepaired();
     }
 
     /** Records a repair that is acceptable in any turn. */
-    void repaired() {
-        any = true;
+    void markRepaired() {
+        anyRepaired = true;
     }
 
     /** True if something was repaired or dropped. */
-    boolean any() {
-        return any;
+    boolean anyRepaired() {
+        return anyRepaired;
     }
 }

@@ -16,10 +16,10 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What the HTTP server refuses or fails by itself, in the shape of the path's API. */
+/** Renders the HTTP server's own errors in the format of the API that the path belongs to. */
 final class HttpErrorHandler implements ServerErrorHandler {
-    /** Said of a path that does not exist. */
-    static final String NOTHING_HERE = "There is nothing at this path; GET / lists what there is.";
+    static final String NOT_FOUND_MESSAGE =
+            "There is nothing at this path; GET / lists what there is.";
 
     private static final Logger LOG = LoggerFactory.getLogger(HttpErrorHandler.class);
 
@@ -34,13 +34,13 @@ final class HttpErrorHandler implements ServerErrorHandler {
             return null;
         }
         if (cause instanceof ContentTooLargeException) {
-            return page(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path());
+            return response(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path());
         }
         if (cause instanceof RequestTimeoutException) {
-            return page(HttpStatus.REQUEST_TIMEOUT, context.path());
+            return response(HttpStatus.REQUEST_TIMEOUT, context.path());
         }
         LOG.error("request {} to {} broke", RequestIds.of(context), context.path(), cause);
-        return page(HttpStatus.INTERNAL_SERVER_ERROR, context.path());
+        return response(HttpStatus.INTERNAL_SERVER_ERROR, context.path());
     }
 
     @Override
@@ -51,17 +51,17 @@ final class HttpErrorHandler implements ServerErrorHandler {
             HttpStatus status,
             @Nullable String description,
             @Nullable Throwable cause) {
-        return page(status, headers == null ? "/" : headers.path()).aggregate().join();
+        return response(status, headers == null ? "/" : headers.path()).aggregate().join();
     }
 
-    /** What is said of a request that is refused for reasons of HTTP alone. */
-    static HttpResponse page(HttpStatus status, String path) {
-        return ApiDialect.of(path).plain(status.code(), sentence(status), null);
+    /** Returns the response for an HTTP-level error. */
+    static HttpResponse response(HttpStatus status, String path) {
+        return ApiDialect.of(path).httpError(status.code(), message(status), null);
     }
 
-    private static String sentence(HttpStatus status) {
+    private static String message(HttpStatus status) {
         return switch (status.code()) {
-            case 404 -> NOTHING_HERE;
+            case 404 -> NOT_FOUND_MESSAGE;
             case 408 -> "The request took too long to arrive; send it again.";
             case 413 ->
                     "The request is too large: at most %d bytes are taken."

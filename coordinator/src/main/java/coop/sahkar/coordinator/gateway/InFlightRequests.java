@@ -9,33 +9,34 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Counts requests whose answers are not yet written in full, so that closing does not cut off last
- * words. Thread-safe.
+ * Counts requests whose responses are not fully written, so that shutdown does not truncate them.
+ * Thread-safe.
  */
 final class InFlightRequests {
 
-    private final AtomicLong open = new AtomicLong();
+    private final AtomicLong inFlight = new AtomicLong();
     private final CountDownLatch drained = new CountDownLatch(1);
     private volatile boolean closing;
 
-    /** Serves a request and counts it until its answer is written, or its reader gone. */
-    HttpResponse counted(HttpService delegate, ServiceRequestContext context, HttpRequest request)
+    /** Serves a request and counts it until its response is written or its client disconnects. */
+    HttpResponse serveAndCount(
+            HttpService delegate, ServiceRequestContext context, HttpRequest request)
             throws Exception {
-        open.incrementAndGet();
-        var _ = context.log().whenComplete().thenAccept(_ -> completed());
+        inFlight.incrementAndGet();
+        var _ = context.log().whenComplete().thenAccept(_ -> onCompleted());
         return delegate.serve(context, request);
     }
 
-    private void completed() {
-        if (open.decrementAndGet() == 0 && closing) {
+    private void onCompleted() {
+        if (inFlight.decrementAndGet() == 0 && closing) {
             drained.countDown();
         }
     }
 
     /** Waits until all responses are written, for at most {@code millis} of real time. */
-    void awaitAnswered(long millis) {
+    void awaitDrained(long millis) {
         closing = true;
-        if (open.get() == 0) {
+        if (inFlight.get() == 0) {
             return;
         }
         try {

@@ -12,29 +12,30 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Writes a text with a gap the way that its model was trained to fill it in: with control tokens
- * before the gap's beginning, before its end, and where the answer goes. Which those are tells a
- * head, which cuts only their text into single tokens.
+ * Builds fill-in-the-middle (FIM) prompts with the special tokens that the model was trained on. It
+ * detects them by having a head tokenize the known markers: only the model's own become single
+ * tokens.
  */
 final class InfillPrompter {
     /**
-     * The control tokens of a family of models.
+     * The FIM markers of a model family.
      *
-     * @param before stands before the text that the gap follows
-     * @param behind stands before the text that follows the gap
-     * @param answer stands before the answer; empty where the text before the gap comes last
+     * @param prefix precedes the prefix
+     * @param suffix precedes the suffix
+     * @param middle precedes the completion; empty if the model expects the suffix first and the
+     *     prefix last
      */
-    private record Markers(String before, String behind, String answer) {
+    private record Markers(String prefix, String suffix, String middle) {
         String text() {
-            return before + behind + answer;
+            return prefix + suffix + middle;
         }
 
         int count() {
-            return answer.isEmpty() ? 2 : 3;
+            return middle.isEmpty() ? 2 : 3;
         }
     }
 
-    private static final List<Markers> KNOWN =
+    private static final List<Markers> KNOWN_MARKERS =
             List.of(
                     new Markers("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>"),
                     new Markers("<fim_prefix>", "<fim_suffix>", "<fim_middle>"),
@@ -44,118 +45,122 @@ final class InfillPrompter {
                     new Markers("▁<PRE>", "▁<SUF>", "▁<MID>"),
                     new Markers("[PREFIX]", "[SUFFIX]", ""));
 
-    private final TokenizerClient heads;
+    private final TokenizerClient tokenizer;
 
-    /** By the ids of models, which their vocabularies are part of; empty for those without. */
-    private final Map<String, Optional<InfillTokens>> found = new ConcurrentHashMap<>();
+    /** Cached by model id, which covers the vocabulary; empty for models without FIM tokens. */
+    private final Map<String, Optional<InfillTokens>> tokensByModel = new ConcurrentHashMap<>();
 
-    InfillPrompter(TokenizerClient heads) {
-        this.heads = heads;
+    InfillPrompter(TokenizerClient tokenizer) {
+        this.tokenizer = tokenizer;
     }
 
-    /** A model's control tokens for this, and what begins a text. */
-    private record InfillTokens(Markers marks, List<Integer> begin, List<Integer> tokens) {}
+    /** A model's FIM tokens, and its beginning-of-sequence (BOS) token if it has one. */
+    private record InfillTokens(Markers markers, List<Integer> bos, List<Integer> tokens) {}
 
     /**
-     * The request with each prompt in its model's tokens; completes with a {@link
-     * InvalidRequestException} where the model cannot fill in.
+     * Replaces each prompt with its FIM token sequence; fails with {@link InvalidRequestException}
+     * if the model does not support FIM.
      */
-    CompletableFuture<OpenAiRequest> filled(OpenAiRequest request, FillInMiddle gap) {
+    CompletableFuture<OpenAiRequest> apply(OpenAiRequest request, FillInMiddle fillInMiddle) {
         String model = request.generate().getModel();
-        return known(model)
-                .thenCompose(known -> {
-                    List<CompletableFuture<GenerateRequest>> all = new ArrayList<>();
+        return infillTokensOf(model)
+                .thenCompose(infillTokens -> {
+                    List<CompletableFuture<GenerateRequest>> prompts = new ArrayList<>();
                     for (int i = 0; i <= request.prompts().others().size(); i++) {
-                        all.add(filled(request.generate(i), gap, known));
+                        prompts.add(apply(request.generate(i), fillInMiddle, infillTokens));
                     }
-                    return TokenizerClient.all(all);
+                    return TokenizerClient.allOf(prompts);
                 })
-                .thenApply(request::filled);
+                .thenApply(request::withInfillPrompts);
     }
 
-    private CompletableFuture<InfillTokens> known(String model) {
-        Optional<InfillTokens> before = found.get(model);
-        return (before == null ? look(model) : CompletableFuture.completedFuture(before))
-                .thenApply(known ->
-                        known.orElseThrow(() ->
+    private CompletableFuture<InfillTokens> infillTokensOf(String model) {
+        Optional<InfillTokens> cached = tokensByModel.get(model);
+        return (cached == null ? detect(model) : CompletableFuture.completedFuture(cached))
+                .thenApply(infillTokens ->
+                        infillTokens.orElseThrow(() ->
                                 new InvalidRequestException(
-                                        FillInMiddle.BEHIND,
+                                        FillInMiddle.SUFFIX_FIELD,
                                         "%s was not trained to fill in; leave out what stands behind the gap, or"
                                                         .formatted(model)
                                                 + " ask a model for code that was.")));
     }
 
-    private CompletableFuture<Optional<InfillTokens>> look(String model) {
-        return TokenizerClient.all(
-                        KNOWN.stream().map(marks -> cut(model, marks.text(), true)).toList())
-                .thenApply(texts -> {
-                    Optional<InfillTokens> known = single(texts);
-                    found.put(model, known);
-                    return known;
+    private CompletableFuture<Optional<InfillTokens>> detect(String model) {
+        return TokenizerClient.allOf(
+                        KNOWN_MARKERS.stream()
+                                .map(markers -> tokenize(model, markers.text(), true))
+                                .toList())
+                .thenApply(tokenized -> {
+                    Optional<InfillTokens> infillTokens = firstSingleTokenMatch(tokenized);
+                    tokensByModel.put(model, infillTokens);
+                    return infillTokens;
                 });
     }
 
-    /** The first marks that each are one token. */
-    private static Optional<InfillTokens> single(List<List<Integer>> texts) {
-        for (int i = 0; i < texts.size(); i++) {
-            List<Integer> tokens = texts.get(i);
-            int begin = tokens.size() - KNOWN.get(i).count();
-            if (begin == 0 || begin == 1) {
+    /** Returns the first family whose markers are each a single token. */
+    private static Optional<InfillTokens> firstSingleTokenMatch(List<List<Integer>> tokenized) {
+        for (int i = 0; i < tokenized.size(); i++) {
+            List<Integer> tokens = tokenized.get(i);
+            int bosCount = tokens.size() - KNOWN_MARKERS.get(i).count();
+            if (bosCount == 0 || bosCount == 1) {
                 return Optional.of(
                         new InfillTokens(
-                                KNOWN.get(i),
-                                tokens.subList(0, begin),
-                                tokens.subList(begin, tokens.size())));
+                                KNOWN_MARKERS.get(i),
+                                tokens.subList(0, bosCount),
+                                tokens.subList(bosCount, tokens.size())));
             }
         }
         return Optional.empty();
     }
 
-    private CompletableFuture<GenerateRequest> filled(
-            GenerateRequest request, FillInMiddle gap, InfillTokens known) {
+    private CompletableFuture<GenerateRequest> apply(
+            GenerateRequest request, FillInMiddle fillInMiddle, InfillTokens infillTokens) {
         if (request.hasTokens()) {
             throw new InvalidRequestException(
                     "prompt", "prompt must be a text where there is a suffix.");
         }
         String model = request.getModel();
         StringBuilder files = new StringBuilder();
-        for (FillInMiddle.ContextFile file : gap.files()) {
+        for (FillInMiddle.ContextFile file : fillInMiddle.files()) {
             files.append("--- %s ---\n%s\n\n".formatted(file.name(), file.text()));
         }
-        return TokenizerClient.all(
+        return TokenizerClient.allOf(
                         List.of(
-                                cut(model, files.toString(), false),
-                                cut(model, request.getPrompt(), false),
-                                cut(model, gap.behind(), false),
-                                cut(model, gap.begun(), false)))
-                .thenApply(texts -> {
-                    List<Integer> marks = known.tokens();
-                    TokenList.Builder all = TokenList.newBuilder().addAllTokens(known.begin());
-                    all.addAllTokens(texts.getFirst());
-                    if (known.marks().answer().isEmpty()) {
-                        all.addTokens(marks.get(1)).addAllTokens(texts.get(2));
-                        all.addTokens(marks.get(0)).addAllTokens(texts.get(1));
+                                tokenize(model, files.toString(), false),
+                                tokenize(model, request.getPrompt(), false),
+                                tokenize(model, fillInMiddle.suffix(), false),
+                                tokenize(model, fillInMiddle.completionPrefix(), false)))
+                .thenApply(tokenized -> {
+                    List<Integer> markers = infillTokens.tokens();
+                    TokenList.Builder prompts =
+                            TokenList.newBuilder().addAllTokens(infillTokens.bos());
+                    prompts.addAllTokens(tokenized.getFirst());
+                    if (infillTokens.markers().middle().isEmpty()) {
+                        prompts.addTokens(markers.get(1)).addAllTokens(tokenized.get(2));
+                        prompts.addTokens(markers.get(0)).addAllTokens(tokenized.get(1));
                     } else {
-                        all.addTokens(marks.get(0)).addAllTokens(texts.get(1));
-                        all.addTokens(marks.get(1)).addAllTokens(texts.get(2));
-                        all.addTokens(marks.get(2));
+                        prompts.addTokens(markers.get(0)).addAllTokens(tokenized.get(1));
+                        prompts.addTokens(markers.get(1)).addAllTokens(tokenized.get(2));
+                        prompts.addTokens(markers.get(2));
                     }
-                    all.addAllTokens(texts.get(3));
-                    return request.toBuilder().setTokens(all).build();
+                    prompts.addAllTokens(tokenized.get(3));
+                    return request.toBuilder().setTokens(prompts).build();
                 });
     }
 
-    /** A text's tokens; with markup also those that stand for its control tokens, and begin it. */
-    private CompletableFuture<List<Integer>> cut(String model, String text, boolean markup) {
+    /** Tokenizes a text; if {@code special}, also parses special tokens and adds BOS. */
+    private CompletableFuture<List<Integer>> tokenize(String model, String text, boolean special) {
         if (text.isEmpty()) {
             return CompletableFuture.completedFuture(List.of());
         }
-        TokenizeRequest.Builder asked =
+        TokenizeRequest.Builder request =
                 TokenizeRequest.newBuilder()
                         .setText(text)
-                        .setAddSpecial(markup)
-                        .setParseSpecial(markup);
-        return heads.tokenize(model, asked)
+                        .setAddSpecial(special)
+                        .setParseSpecial(special);
+        return tokenizer
+                .tokenize(model, request)
                 .thenApply(reply -> {
                     if (reply.hasProblem()) {
                         throw new InvalidRequestException(Wire.fromWire(reply.getProblem()));

@@ -6,89 +6,104 @@ import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The decimal numerals of a range of integers, as a grammar.
+ * Generates a GBNF grammar for the decimal integers in a range.
  *
- * @param low least
- * @param high greatest
+ * @param low the inclusive minimum
+ * @param high the inclusive maximum
  */
 record IntegerRange(long low, long high) {
-    /** Numerals have at most 15 digits: every reader of JSON takes those exactly. */
-    private static final long MOST = 999_999_999_999_999L;
+    /** At most 15 digits, which every JSON parser reads exactly. */
+    private static final long MAX_MAGNITUDE = 999_999_999_999_999L;
 
     /**
-     * The range that a schema's keywords ask for.
+     * Reads the range from a schema's keywords.
      *
-     * @return null if they ask for none
+     * @return null if the schema has no bounds
      */
-    static @Nullable IntegerRange of(JsonFields fields, String at) {
-        OptionalLong minimum = bound(fields, "minimum", at);
-        OptionalLong above = bound(fields, "exclusiveMinimum", at);
-        OptionalLong maximum = bound(fields, "maximum", at);
-        OptionalLong below = bound(fields, "exclusiveMaximum", at);
-        if (minimum.isEmpty() && above.isEmpty() && maximum.isEmpty() && below.isEmpty()) {
+    static @Nullable IntegerRange of(JsonFields fields, String path) {
+        OptionalLong minimum = bound(fields, "minimum", path);
+        OptionalLong exclusiveMinimum = bound(fields, "exclusiveMinimum", path);
+        OptionalLong maximum = bound(fields, "maximum", path);
+        OptionalLong exclusiveMaximum = bound(fields, "exclusiveMaximum", path);
+        if (minimum.isEmpty()
+                && exclusiveMinimum.isEmpty()
+                && maximum.isEmpty()
+                && exclusiveMaximum.isEmpty()) {
             return null;
         }
-        long low = Math.max(minimum.orElse(-MOST), Math.max(-MOST, above.orElse(-MOST - 1) + 1));
-        long high = Math.min(maximum.orElse(MOST), Math.min(MOST, below.orElse(MOST + 1) - 1));
+        long low =
+                Math.max(
+                        minimum.orElse(-MAX_MAGNITUDE),
+                        Math.max(-MAX_MAGNITUDE, exclusiveMinimum.orElse(-MAX_MAGNITUDE - 1) + 1));
+        long high =
+                Math.min(
+                        maximum.orElse(MAX_MAGNITUDE),
+                        Math.min(MAX_MAGNITUDE, exclusiveMaximum.orElse(MAX_MAGNITUDE + 1) - 1));
         if (low > high) {
-            throw new InvalidRequestException(at + ".minimum", at + " allows no integer at all.");
+            throw new InvalidRequestException(
+                    path + ".minimum", path + " allows no integer at all.");
         }
         return new IntegerRange(low, high);
     }
 
-    private static OptionalLong bound(JsonFields fields, String word, String at) {
-        OptionalLong given = fields.whole(word, at + "." + word, Long.MIN_VALUE, Long.MAX_VALUE);
+    private static OptionalLong bound(JsonFields fields, String keyword, String path) {
+        OptionalLong given =
+                fields.integer(keyword, path + "." + keyword, Long.MIN_VALUE, Long.MAX_VALUE);
         return given.isEmpty()
                 ? given
-                : OptionalLong.of(Math.clamp(given.getAsLong(), -MOST - 1, MOST + 1));
+                : OptionalLong.of(
+                        Math.clamp(given.getAsLong(), -MAX_MAGNITUDE - 1, MAX_MAGNITUDE + 1));
     }
 
-    /** Alternatives of a GBNF rule. */
+    /** Returns the alternatives of a GBNF rule. */
     String grammar() {
-        List<String> all = new ArrayList<>();
+        List<String> alternatives = new ArrayList<>();
         if (low < 0) {
             for (String part : unsigned(Math.max(1, -high), -low)) {
-                all.add("\"-\" " + part);
+                alternatives.add("\"-\" " + part);
             }
         }
         if (high >= 0) {
-            all.addAll(unsigned(Math.max(0, low), high));
+            alternatives.addAll(unsigned(Math.max(0, low), high));
         }
-        return String.join(" | ", all);
+        return String.join(" | ", alternatives);
     }
 
     private static List<String> unsigned(long from, long to) {
-        List<String> all = new ArrayList<>();
+        List<String> alternatives = new ArrayList<>();
         String first = Long.toString(from);
         String last = Long.toString(to);
         for (int length = first.length(); length <= last.length(); length++) {
             String low = length == first.length() ? first : "1" + "0".repeat(length - 1);
             String high = length == last.length() ? last : "9".repeat(length);
-            between(low, high, all);
+            between(low, high, alternatives);
         }
-        return all;
+        return alternatives;
     }
 
-    /** Numerals of one length from {@code low} to {@code high}. */
-    private static void between(String low, String high, List<String> all) {
-        int same = 0;
-        while (same < low.length() && low.charAt(same) == high.charAt(same)) {
-            same++;
+    /**
+     * Adds alternatives for the numbers from {@code low} to {@code high}, which have equal length.
+     */
+    private static void between(String low, String high, List<String> alternatives) {
+        int commonPrefix = 0;
+        while (commonPrefix < low.length()
+                && low.charAt(commonPrefix) == high.charAt(commonPrefix)) {
+            commonPrefix++;
         }
-        String prefix = low.substring(0, same);
-        if (same == low.length()) {
-            all.add(part(prefix, '1', '0', 0));
+        String prefix = low.substring(0, commonPrefix);
+        if (commonPrefix == low.length()) {
+            alternatives.add(part(prefix, '1', '0', 0));
             return;
         }
-        int rest = low.length() - same - 1;
-        char begin = (char) (low.charAt(same) + 1);
-        char end = (char) (high.charAt(same) - 1);
+        int trailingDigits = low.length() - commonPrefix - 1;
+        char begin = (char) (low.charAt(commonPrefix) + 1);
+        char end = (char) (high.charAt(commonPrefix) - 1);
         if (begin <= end) {
-            all.add(part(prefix, begin, end, rest));
+            alternatives.add(part(prefix, begin, end, trailingDigits));
         }
-        for (int i = same + 1; i < low.length(); i++) {
+        for (int i = commonPrefix + 1; i < low.length(); i++) {
             if (low.charAt(i) < '9') {
-                all.add(
+                alternatives.add(
                         part(
                                 low.substring(0, i),
                                 (char) (low.charAt(i) + 1),
@@ -96,7 +111,7 @@ record IntegerRange(long low, long high) {
                                 low.length() - i - 1));
             }
             if (high.charAt(i) > '0') {
-                all.add(
+                alternatives.add(
                         part(
                                 high.substring(0, i),
                                 '0',
@@ -104,12 +119,12 @@ record IntegerRange(long low, long high) {
                                 low.length() - i - 1));
             }
         }
-        all.add(part(low, '1', '0', 0));
-        all.add(part(high, '1', '0', 0));
+        alternatives.add(part(low, '1', '0', 0));
+        alternatives.add(part(high, '1', '0', 0));
     }
 
-    /** A prefix, a digit of a range unless that is empty, and any digits. */
-    private static String part(String prefix, char begin, char end, int rest) {
+    /** Matches a prefix, then one digit in a range (unless the range is empty), then any digits. */
+    private static String part(String prefix, char begin, char end, int trailingDigits) {
         StringBuilder part = new StringBuilder();
         if (!prefix.isEmpty()) {
             part.append('"').append(prefix).append("\" ");
@@ -117,8 +132,8 @@ record IntegerRange(long low, long high) {
         if (begin <= end) {
             part.append('[').append(begin).append('-').append(end).append("] ");
         }
-        if (rest > 0) {
-            part.append("[0-9]{").append(rest).append("} ");
+        if (trailingDigits > 0) {
+            part.append("[0-9]{").append(trailingDigits).append("} ");
         }
         return part.toString().strip();
     }

@@ -4,15 +4,15 @@ import coop.sahkar.proto.Problem;
 import java.util.concurrent.CompletionException;
 
 /**
- * Leaves the reading of a request at its first fault. Whoever reads bodies catches it; carries no
- * stack trace.
+ * Aborts request parsing at the first error; caught by the code that reads the body. Has no stack
+ * trace.
  */
 final class InvalidRequestException extends RuntimeException {
     private final transient Problem problem;
 
-    InvalidRequestException(String field, String sentence) {
-        super(sentence, null, false, false);
-        this.problem = Problem.inField(field, sentence);
+    InvalidRequestException(String field, String message) {
+        super(message, null, false, false);
+        this.problem = Problem.inField(field, message);
     }
 
     InvalidRequestException(Problem problem) {
@@ -20,10 +20,10 @@ final class InvalidRequestException extends RuntimeException {
         this.problem = problem;
     }
 
-    /** What was wrong with a request that was read elsewhere, as its future threw it. */
-    static Problem of(Throwable thrown) {
-        if (thrown.getCause() instanceof InvalidRequestException refused) {
-            return refused.problem;
+    /** Returns the problem behind a failed future; rethrows any other failure. */
+    static Problem unwrap(Throwable thrown) {
+        if (thrown.getCause() instanceof InvalidRequestException invalid) {
+            return invalid.problem;
         }
         throw new CompletionException(thrown);
     }

@@ -7,7 +7,8 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Items of {@code /v1/responses} that a request names by their ids, instead of saying them again.
+ * Resolves the {@code item_reference} inputs of {@code /v1/responses}, which refer to stored items
+ * by id.
  */
 final class ItemReferences {
     private ItemReferences() {}
@@ -16,17 +17,18 @@ final class ItemReferences {
      * Replaces references with their items. A reference to an expired item stays, and {@link
      * ResponseInput} drops it.
      *
-     * @param known an item by its id; null for one that is not kept
+     * @param lookup returns an item by id; null if it is not stored
      * @return the id in the last item if that is an unknown reference, else null
      */
-    static @Nullable String resolve(ObjectNode asked, Function<String, @Nullable JsonNode> known) {
-        if (!(asked.get("input") instanceof ArrayNode input)) {
+    static @Nullable String resolve(
+            ObjectNode request, Function<String, @Nullable JsonNode> lookup) {
+        if (!(request.get("input") instanceof ArrayNode input)) {
             return null;
         }
         for (int i = 0; i < input.size(); i++) {
             if (input.get(i).path("type").asString("").equals("item_reference")) {
                 String id = input.get(i).path("id").asString("");
-                JsonNode item = known.apply(id);
+                JsonNode item = lookup.apply(id);
                 if (item != null) {
                     input.set(i, item.deepCopy());
                 } else if (i == input.size() - 1) {

@@ -14,7 +14,7 @@ import tools.jackson.databind.json.JsonMapper;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Reads requests within bounds and writes answers. Thread-safe. */
+/** Parses request JSON within size limits, and serializes responses. Thread-safe. */
 final class Json {
     private static final JsonMapper MAPPER =
             JsonMapper.builder(
@@ -37,10 +37,10 @@ final class Json {
     private Json() {}
 
     /**
-     * Reads a request's body.
+     * Parses a request body.
      *
-     * @throws InvalidRequestException if it is not one JSON object; the sentence quotes nothing of
-     *     it
+     * @throws InvalidRequestException if it is not a single JSON object; the message never quotes
+     *     the body
      */
     static ObjectNode object(byte[] body) {
         if (body.length == 0) {
@@ -50,7 +50,7 @@ final class Json {
         try {
             node = MAPPER.readTree(body);
         } catch (JacksonException malformed) {
-            throw new InvalidRequestException("", malformedSentence(malformed));
+            throw new InvalidRequestException("", malformedMessage(malformed));
         }
         if (node instanceof ObjectNode object) {
             return object;
@@ -84,52 +84,51 @@ final class Json {
         }
     }
 
-    private static String malformedSentence(JacksonException malformed) {
-        var where = malformed.getLocation();
-        return where == null || where.getLineNr() < 1
+    private static String malformedMessage(JacksonException malformed) {
+        var location = malformed.getLocation();
+        return location == null || location.getLineNr() < 1
                 ? "The request's body is not valid JSON."
                 : "The request's body is not valid JSON, or nests or repeats too much, at line %d column %d."
-                        .formatted(where.getLineNr(), where.getColumnNr());
+                        .formatted(location.getLineNr(), location.getColumnNr());
     }
 
-    /** An empty object to fill in. */
+    /** Creates an empty object. */
     static ObjectNode object() {
         return MAPPER.createObjectNode();
     }
 
-    /** An empty array to fill in. */
+    /** Creates an empty array. */
     static ArrayNode array() {
         return MAPPER.createArrayNode();
     }
 
-    /** A text as a value. */
-    static JsonNode text(String text) {
+    static JsonNode stringNode(String text) {
         return MAPPER.getNodeFactory().stringNode(text);
     }
 
-    /** A value as JSON, without spaces. */
-    static String written(JsonNode value) {
+    /** Serializes a value as compact JSON. */
+    static String write(JsonNode value) {
         return MAPPER.writeValueAsString(value);
     }
 
-    /** The same JSON without spaces; what is none, as it is. */
+    /** Removes the whitespace from JSON text; returns invalid JSON unchanged. */
     static String compact(String json) {
         try {
-            return written(MAPPER.readTree(json));
+            return write(MAPPER.readTree(json));
         } catch (JacksonException _) {
             return json;
         }
     }
 
-    /** An answer in JSON. */
+    /** Creates a JSON response. */
     static HttpResponse response(int status, Object body) {
         return HttpResponse.of(
                 ResponseHeaders.builder(status).contentType(MediaType.JSON_UTF_8).build(),
                 HttpData.wrap(bytes(body)));
     }
 
-    /** An answer as UTF-8. */
-    static byte[] bytes(Object answer) {
-        return MAPPER.writeValueAsBytes(answer);
+    /** Serializes a value as UTF-8 JSON. */
+    static byte[] bytes(Object value) {
+        return MAPPER.writeValueAsBytes(value);
     }
 }

@@ -14,8 +14,8 @@ import tools.jackson.databind.node.ObjectNode;
  * InvalidRequestException} with the field's name.
  */
 final class JsonFields {
-    /** Doubles hold every integer up to this exactly. */
-    private static final double EXACT_INTEGERS = 1L << 53;
+    /** A double represents every integer up to this exactly. */
+    private static final double MAX_EXACT_INTEGER = 1L << 53;
 
     private final ObjectNode object;
     private final List<String> repaired;
@@ -34,7 +34,7 @@ final class JsonFields {
         return repaired;
     }
 
-    /** The field as it stands, or null if it is absent or null. */
+    /** Returns the field, or null if it is absent or JSON null. */
     @Nullable JsonNode get(String name) {
         JsonNode node = object.get(name);
         return node == null || node.isNull() ? null : node;
@@ -44,49 +44,48 @@ final class JsonFields {
         return get(name) != null;
     }
 
-    /** The first of several spellings that is present; the first of all if none is. */
-    String spelling(List<String> names) {
+    /** Returns the first of the names that is present, or the first name if none is. */
+    String firstPresent(List<String> names) {
         return names.stream().filter(this::has).findFirst().orElse(names.getFirst());
     }
 
-    /** Writes those of these fields that are there into another object. */
-    void copy(List<String> names, ObjectNode into) {
+    /** Copies those of the named fields that are present into another object. */
+    void copy(List<String> names, ObjectNode target) {
         for (String name : names) {
             JsonNode value = get(name);
             if (value != null) {
-                into.set(name, value);
+                target.set(name, value);
             }
         }
     }
 
-    /** Text, or null. */
+    /** Returns a string field, or null if it is absent. */
     @Nullable String text(String name) {
         JsonNode node = get(name);
         return node == null ? null : text(node, name);
     }
 
-    /** Text, or what stands for it where it is absent. */
-    String text(String name, String absent) {
+    String text(String name, String defaultValue) {
         String text = text(name);
-        return text == null ? absent : text;
+        return text == null ? defaultValue : text;
     }
 
-    /** Settings of the policy by their names; numbers may stand as such. */
+    /** Returns an object of policy settings by name; values may be strings or integers. */
     Map<String, String> settings(String name) {
-        JsonFields given = inner(name);
+        JsonFields fields = nested(name);
         Map<String, String> settings = new LinkedHashMap<>();
-        if (given != null) {
-            for (Map.Entry<String, JsonNode> one : given.object.properties()) {
-                JsonNode value = one.getValue();
+        if (fields != null) {
+            for (Map.Entry<String, JsonNode> entry : fields.object.properties()) {
+                JsonNode value = entry.getValue();
                 settings.put(
-                        one.getKey(),
-                        value.isIntegralNumber() ? value.asString() : text(value, one.getKey()));
+                        entry.getKey(),
+                        value.isIntegralNumber() ? value.asString() : text(value, entry.getKey()));
             }
         }
         return settings;
     }
 
-    /** A node that must be text. */
+    /** Returns the value of a node that must be a valid Unicode string. */
     static String text(JsonNode node, String name) {
         if (!node.isString()) {
             throw new InvalidRequestException(name, name + " must be a string.");
@@ -101,12 +100,12 @@ final class JsonFields {
 
     static boolean hasLoneSurrogate(String text) {
         for (int i = 0; i < text.length(); i++) {
-            char unit = text.charAt(i);
-            if (Character.isHighSurrogate(unit)
+            char c = text.charAt(i);
+            if (Character.isHighSurrogate(c)
                     && i + 1 < text.length()
                     && Character.isLowSurrogate(text.charAt(i + 1))) {
                 i++;
-            } else if (Character.isSurrogate(unit)) {
+            } else if (Character.isSurrogate(c)) {
                 return true;
             }
         }
@@ -117,11 +116,10 @@ final class JsonFields {
         return flag(name, false);
     }
 
-    /** Whether a field is true. */
-    boolean flag(String name, boolean absent) {
+    boolean flag(String name, boolean defaultValue) {
         JsonNode node = get(name);
         if (node == null) {
-            return absent;
+            return defaultValue;
         }
         if (!node.isBoolean()) {
             throw new InvalidRequestException(name, name + " must be true or false.");
@@ -129,13 +127,13 @@ final class JsonFields {
         return node.booleanValue();
     }
 
-    /** A number, finite. */
+    /** Returns a finite number field. */
     OptionalDouble number(String name) {
         JsonNode node = get(name);
         return node == null ? OptionalDouble.empty() : OptionalDouble.of(number(node, name));
     }
 
-    /** A node that must be a finite number. */
+    /** Returns the value of a node that must be a finite number. */
     static double number(JsonNode node, String name) {
         double value = node.isNumber() ? node.asDouble(Double.NaN) : Double.NaN;
         if (!Double.isFinite(value)) {
@@ -144,47 +142,47 @@ final class JsonFields {
         return value;
     }
 
-    /** A whole number from {@code low} to {@code high}. */
-    OptionalLong whole(String field, long low, long high) {
-        return whole(field, field, low, high);
+    /** Returns an integer field within the inclusive range. */
+    OptionalLong integer(String field, long min, long max) {
+        return integer(field, field, min, max);
     }
 
-    /** The same for a field that is called otherwise in what is refused. */
-    OptionalLong whole(String field, String name, long low, long high) {
+    /** Returns an integer field within the inclusive range; errors call it {@code name}. */
+    OptionalLong integer(String field, String name, long min, long max) {
         JsonNode node = get(field);
         if (node == null) {
             return OptionalLong.empty();
         }
         if (node.isIntegralNumber() && node.canConvertToLong()) {
-            return OptionalLong.of(bounded(node.longValue(), name, low, high));
+            return OptionalLong.of(checkRange(node.longValue(), name, min, max));
         }
         double value = node.isNumber() ? node.asDouble(Double.NaN) : Double.NaN;
-        if (value != Math.rint(value) || Math.abs(value) > EXACT_INTEGERS) {
-            throw notWhole(name, low, high);
+        if (value != Math.rint(value) || Math.abs(value) > MAX_EXACT_INTEGER) {
+            throw invalidInteger(name, min, max);
         }
-        return OptionalLong.of(bounded((long) value, name, low, high));
+        return OptionalLong.of(checkRange((long) value, name, min, max));
     }
 
-    private static long bounded(long value, String name, long low, long high) {
-        if (value < low || value > high) {
-            throw notWhole(name, low, high);
+    private static long checkRange(long value, String name, long min, long max) {
+        if (value < min || value > max) {
+            throw invalidInteger(name, min, max);
         }
         return value;
     }
 
-    private static InvalidRequestException notWhole(String name, long low, long high) {
+    private static InvalidRequestException invalidInteger(String name, long min, long max) {
         return new InvalidRequestException(
-                name, "%s must be a whole number from %d to %d.".formatted(name, low, high));
+                name, "%s must be a whole number from %d to %d.".formatted(name, min, max));
     }
 
-    /** An object, or null. */
-    @Nullable JsonFields inner(String name) {
+    /** Returns an object field, or null if it is absent. */
+    @Nullable JsonFields nested(String name) {
         JsonNode node = get(name);
         if (node == null) {
             return null;
         }
-        if (node instanceof ObjectNode inner) {
-            return new JsonFields(inner);
+        if (node instanceof ObjectNode nested) {
+            return new JsonFields(nested);
         }
         throw new InvalidRequestException(name, name + " must be an object.");
     }

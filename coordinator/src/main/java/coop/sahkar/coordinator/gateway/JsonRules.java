@@ -4,9 +4,9 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
-/** Rules of JSON's grammar that schemas share; each is put in where it is used. */
+/** The GBNF rules for JSON that all schemas share. A grammar includes only those that it uses. */
 final class JsonRules {
-    private static final Map<String, String> ALL =
+    private static final Map<String, String> RULES =
             Map.ofEntries(
                     Map.entry("comma", "\",\" \" \"?"),
                     Map.entry("colon", "\":\" \" \"?"),
@@ -29,7 +29,7 @@ final class JsonRules {
                     Map.entry(
                             "char",
                             "[^\"\\\\\\x00-\\x1F\\x7F] | \"\\\\\" ([\"\\\\/bfnrt] | \"u\" unit)"),
-                    // Four hexadecimal digits, but no half of a surrogate pair.
+                    // Four hexadecimal digits that are not a surrogate.
                     Map.entry("unit", "[0-9a-cA-CeEfF] [0-9a-fA-F]{3} | [dD] [0-7] [0-9a-fA-F]{2}"),
                     Map.entry("string", "\"\\\"\" char* \"\\\"\""),
                     Map.entry("integer", "\"-\"? (\"0\" | [1-9] [0-9]{0,14})"),
@@ -46,28 +46,28 @@ final class JsonRules {
 
     private JsonRules() {}
 
-    /** What a name stands for; null if nothing. */
+    /** Returns a rule's body; null if there is no such rule. */
     static @Nullable String body(String name) {
-        return ALL.get(name);
+        return RULES.get(name);
     }
 
-    /** A JSON value as a terminal. */
+    /** Returns the GBNF terminal for a JSON value. */
     static String literal(JsonNode value) {
-        return literal(Json.written(value));
+        return literal(Json.write(value));
     }
 
-    /** A text as a terminal. */
-    static String literal(String said) {
+    /** Returns the GBNF terminal for a text. */
+    static String literal(String raw) {
         StringBuilder text = new StringBuilder("\"");
-        for (int i = 0; i < said.length(); i++) {
-            char unit = said.charAt(i);
-            switch (unit) {
-                case '"', '\\' -> text.append('\\').append(unit);
+        for (int i = 0; i < raw.length(); i++) {
+            char c = raw.charAt(i);
+            switch (c) {
+                case '"', '\\' -> text.append('\\').append(c);
                 default -> {
-                    if (unit < 0x20 || unit == 0x7F) {
-                        text.append("\\x%02X".formatted((int) unit));
+                    if (c < 0x20 || c == 0x7F) {
+                        text.append("\\x%02X".formatted((int) c));
                     } else {
-                        text.append(unit);
+                        text.append(c);
                     }
                 }
             }

@@ -15,56 +15,59 @@ import java.util.Locale;
 import java.util.zip.GZIPInputStream;
 import org.jspecify.annotations.Nullable;
 
-/** Takes a JSON body, whole, and answers on a thread that may wait. */
+/**
+ * Base class for JSON endpoints: reads the whole body, then handles it on a thread that may block.
+ */
 abstract class JsonService implements HttpService {
     @Override
     public final HttpResponse serve(ServiceRequestContext context, HttpRequest request) {
-        if (!isJson(request.contentType())) {
-            return refused(context, 415, "Send the request as content-type: application/json.");
+        if (!acceptsContentType(request.contentType())) {
+            return httpError(context, 415, "Send the request as content-type: application/json.");
         }
         return HttpResponse.of(
                 request.aggregate()
                         .thenApplyAsync(
-                                whole -> {
+                                aggregated -> {
                                     context.clearRequestTimeout();
-                                    return unpacked(context, whole);
+                                    return decodeAndHandle(context, aggregated);
                                 },
                                 context.blockingTaskExecutor()));
     }
 
-    private static HttpResponse refused(ServiceRequestContext context, int status, String why) {
-        return ApiDialect.of(context.path()).plain(status, why, null);
+    private static HttpResponse httpError(
+            ServiceRequestContext context, int status, String message) {
+        return ApiDialect.of(context.path()).httpError(status, message, null);
     }
 
-    /** Some clients compress what they send. */
-    private HttpResponse unpacked(ServiceRequestContext context, AggregatedHttpRequest whole) {
-        String encoding = whole.headers().get(HttpHeaderNames.CONTENT_ENCODING, "identity");
+    /** Some clients compress the request body. */
+    private HttpResponse decodeAndHandle(
+            ServiceRequestContext context, AggregatedHttpRequest aggregated) {
+        String encoding = aggregated.headers().get(HttpHeaderNames.CONTENT_ENCODING, "identity");
         switch (encoding.strip().toLowerCase(Locale.ROOT)) {
             case "identity", "" -> {
-                return answer(context, whole);
+                return handle(context, aggregated);
             }
             case "gzip", "x-gzip" -> {}
             default -> {
-                return refused(context, 415, "Send the body as it is, or with gzip.");
+                return httpError(context, 415, "Send the body as it is, or with gzip.");
             }
         }
-        try (InputStream packed = new GZIPInputStream(whole.content().toInputStream())) {
-            byte[] body = packed.readNBytes(GatewayLimits.MAX_REQUEST_BYTES + 1);
+        try (InputStream gzip = new GZIPInputStream(aggregated.content().toInputStream())) {
+            byte[] body = gzip.readNBytes(GatewayLimits.MAX_REQUEST_BYTES + 1);
             return body.length > GatewayLimits.MAX_REQUEST_BYTES
-                    ? HttpErrorHandler.page(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path())
-                    : answer(
+                    ? HttpErrorHandler.response(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path())
+                    : handle(
                             context,
-                            AggregatedHttpRequest.of(whole.headers(), HttpData.wrap(body)));
-        } catch (IOException broken) {
-            return refused(context, 400, "The body is not what content-encoding says, gzip.");
+                            AggregatedHttpRequest.of(aggregated.headers(), HttpData.wrap(body)));
+        } catch (IOException malformed) {
+            return httpError(context, 400, "The body is not what content-encoding says, gzip.");
         }
     }
 
-    /** Answers a request whose body has come; no time limit is set any more. */
-    abstract HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole);
+    /** Handles a fully received request. The request timeout has been cleared. */
+    abstract HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest aggregated);
 
-    /** Whether a body of this type is read. */
-    boolean isJson(@Nullable MediaType type) {
+    boolean acceptsContentType(@Nullable MediaType type) {
         return type == null || type.subtype().equals("json") || type.subtype().endsWith("+json");
     }
 }

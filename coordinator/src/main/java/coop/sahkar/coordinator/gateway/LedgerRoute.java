@@ -22,89 +22,97 @@ import java.util.function.UnaryOperator;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** {@code GET /v1/ledger}: who gave and who used, or all that is known of one account. */
+/**
+ * {@code GET /v1/ledger}: what each account has earned and spent, or the details of one account.
+ */
 final class LedgerRoute {
     static final String PATH = "/v1/ledger";
 
-    private final AccountService desk;
-    private final VisibilityPolicy onlookers;
+    private final AccountService accounts;
+    private final VisibilityPolicy visibilityRules;
 
-    LedgerRoute(AccountService desk, VisibilityPolicy onlookers) {
-        this.desk = desk;
-        this.onlookers = onlookers;
+    LedgerRoute(AccountService accounts, VisibilityPolicy visibilityRules) {
+        this.accounts = accounts;
+        this.visibilityRules = visibilityRules;
     }
 
     HttpService service() {
         return new AdminEndpoint(Map.of(HttpMethod.GET, this::read));
     }
 
-    private HttpResponse read(AdminRequest asked) {
-        PageVisibility sight = onlookers.sight(asked.caller());
-        String account = asked.context().queryParam("account");
-        if (sight == PageVisibility.NOTHING || (account != null && sight != PageVisibility.NAMES)) {
+    private HttpResponse read(AdminRequest request) {
+        PageVisibility visibility = visibilityRules.visibility(request.caller());
+        String account = request.context().queryParam("account");
+        if (visibility == PageVisibility.NOTHING
+                || (account != null && visibility != PageVisibility.NAMES)) {
             return OpenAiErrors.response(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
                             "The books are open to callers with an API key only."));
         }
-        if (account != null && !AccountName.valid(account)) {
+        if (account != null && !AccountName.isValid(account)) {
             throw new InvalidRequestException(
                     "account", "No account of the ledger can be called so.");
         }
-        PageRequest wish = PageRequest.read(asked.context());
-        boolean givers = "true".equals(asked.context().queryParam("givers"));
-        LedgerPart.Builder books = LedgerPart.newBuilder();
+        PageRequest page = PageRequest.parse(request.context());
+        boolean earnersOnly = "true".equals(request.context().queryParam("givers"));
+        LedgerPart.Builder ledger = LedgerPart.newBuilder();
         new LedgerPages(
-                        desk.known(),
+                        accounts.localState(),
                         LedgerRequest.newBuilder()
                                 .setAccount(account == null ? "" : account)
                                 .setPostings(account != null)
                                 .build())
-                .forEach(books::mergeFrom);
-        return Json.response(200, json(books, givers, wish, name -> seen(name, sight)));
+                .forEach(ledger::mergeFrom);
+        return Json.response(
+                200, json(ledger, earnersOnly, page, name -> displayName(name, visibility)));
     }
 
-    /** What somebody who sees this much calls an account: machines and people have names. */
-    private String seen(String account, PageVisibility sight) {
-        if (account.startsWith(AccountName.WORKER)) {
-            String worker = account.substring(AccountName.WORKER.length());
-            return AccountName.WORKER + onlookers.names().seen(worker, sight);
+    /**
+     * Returns an account's name as shown at the given visibility; names of workers and people may
+     * be hidden.
+     */
+    private String displayName(String account, PageVisibility visibility) {
+        if (account.startsWith(AccountName.WORKER_PREFIX)) {
+            String worker = account.substring(AccountName.WORKER_PREFIX.length());
+            return AccountName.WORKER_PREFIX
+                    + visibilityRules.names().displayName(worker, visibility);
         }
         return account.equals(AccountName.COMMONS)
                 ? account
-                : onlookers.names().seen(account, sight);
+                : visibilityRules.names().displayName(account, visibility);
     }
 
     private ObjectNode json(
-            LedgerPart.Builder books,
-            boolean givers,
-            PageRequest wish,
+            LedgerPart.Builder ledger,
+            boolean earnersOnly,
+            PageRequest page,
             UnaryOperator<String> names) {
         ObjectNode json = Json.object().put("object", "ledger");
-        LedgerHead head = books.getHead();
+        LedgerHead head = ledger.getHead();
         json.put("at", head.getAtMillis() / 1_000);
         json.put("sum_micros", head.getSumMicros());
         json.put("earned_micros", head.getEarnedMicros());
-        String search = wish.search().toLowerCase(Locale.ROOT);
+        String search = page.search().toLowerCase(Locale.ROOT);
         List<ObjectNode> found =
-                books.getAccountsList().stream()
-                        .filter(one -> !givers || one.getEarnedMicros() > 0)
-                        .filter(one ->
-                                names.apply(one.getName())
+                ledger.getAccountsList().stream()
+                        .filter(entry -> !earnersOnly || entry.getEarnedMicros() > 0)
+                        .filter(entry ->
+                                names.apply(entry.getName())
                                         .toLowerCase(Locale.ROOT)
                                         .contains(search))
-                        .map(one -> account(one, names))
+                        .map(entry -> account(entry, names))
                         .toList();
         json.put("total", found.size());
         json.putArray("data")
-                .addAll(found.stream().skip(wish.first()).limit(wish.count()).toList());
+                .addAll(found.stream().skip(page.first()).limit(page.count()).toList());
         ArrayNode postings = json.putArray("postings");
-        for (LedgerPosting posting : books.getPostingsList()) {
-            ObjectNode one = postings.addObject().put("at", posting.getAtMillis() / 1_000);
-            one.put("coordinator", posting.getCoordinator());
-            one.put("batch", posting.getSequence());
-            one.put("earned_micros", sum(posting.getEarnedList()));
-            one.put("spent_micros", sum(posting.getSpentList()));
+        for (LedgerPosting posting : ledger.getPostingsList()) {
+            ObjectNode entry = postings.addObject().put("at", posting.getAtMillis() / 1_000);
+            entry.put("coordinator", posting.getCoordinator());
+            entry.put("batch", posting.getSequence());
+            entry.put("earned_micros", sum(posting.getEarnedList()));
+            entry.put("spent_micros", sum(posting.getSpentList()));
         }
         return json;
     }

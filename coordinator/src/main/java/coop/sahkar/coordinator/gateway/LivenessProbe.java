@@ -5,47 +5,49 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /**
- * One question whether a head is there. Only the head's own time counts: what this process takes to
- * write the question, and to read what has come, does not, so that a gateway that is late itself
- * blames nobody. Its steps come in this order, {@link #answered} at any moment. Thread-safe.
+ * One liveness probe of a head. The timeout excludes the time that this process needs to write the
+ * probe and read the reply, so that an overloaded gateway does not blame the head. {@link
+ * #complete} may be called at any time. Thread-safe.
  */
 final class LivenessProbe {
-    private final Consumer<Boolean> verdict;
-    private final BooleanSupplier heard;
-    private final Consumer<Runnable> catchUp;
-    private final Consumer<Runnable> answerTime;
-    private final AtomicBoolean over = new AtomicBoolean();
+    private final Consumer<Boolean> onResult;
+    private final BooleanSupplier receivedAnything;
+    private final Consumer<Runnable> afterPendingIo;
+    private final Consumer<Runnable> afterTimeout;
+    private final AtomicBoolean done = new AtomicBoolean();
 
     /**
-     * @param heard whether anything has come from the head since the question
-     * @param catchUp runs something when this process has dealt with what lies before it
-     * @param answerTime runs something when the head has had its time
-     * @param verdict is told once whether the head is there
+     * Creates a probe.
+     *
+     * @param receivedAnything whether anything has arrived from the head since the probe was sent
+     * @param afterPendingIo runs a task after this process has handled its pending I/O
+     * @param afterTimeout runs a task after the head's timeout
+     * @param onResult called once, with true if the head is alive
      */
     LivenessProbe(
-            BooleanSupplier heard,
-            Consumer<Runnable> catchUp,
-            Consumer<Runnable> answerTime,
-            Consumer<Boolean> verdict) {
-        this.heard = heard;
-        this.catchUp = catchUp;
-        this.answerTime = answerTime;
-        this.verdict = verdict;
+            BooleanSupplier receivedAnything,
+            Consumer<Runnable> afterPendingIo,
+            Consumer<Runnable> afterTimeout,
+            Consumer<Boolean> onResult) {
+        this.receivedAnything = receivedAnything;
+        this.afterPendingIo = afterPendingIo;
+        this.afterTimeout = afterTimeout;
+        this.onResult = onResult;
     }
 
-    /** The question was asked, though it may not be written yet. */
-    void asked() {
-        catchUp.accept(() -> answerTime.accept(() -> catchUp.accept(this::judge)));
+    /** Starts the timeout for a probe that was submitted but may not be written yet. */
+    void start() {
+        afterPendingIo.accept(() -> afterTimeout.accept(() -> afterPendingIo.accept(this::decide)));
     }
 
-    private void judge() {
-        answered(heard.getAsBoolean());
+    private void decide() {
+        complete(receivedAnything.getAsBoolean());
     }
 
-    /** The head said so, or its connection is broken. */
-    void answered(boolean here) {
-        if (over.compareAndSet(false, true)) {
-            verdict.accept(here);
+    /** Reports the result; only the first call counts. */
+    void complete(boolean alive) {
+        if (done.compareAndSet(false, true)) {
+            onResult.accept(alive);
         }
     }
 }

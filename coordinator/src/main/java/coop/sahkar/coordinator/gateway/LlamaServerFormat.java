@@ -21,34 +21,38 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Answers as llama-server's own {@code /completion} writes them; several come as an array. */
+/**
+ * Writes completions in the format of llama-server's {@code /completion}. Several choices are
+ * returned as an array.
+ */
 final class LlamaServerFormat implements ApiFormat {
-    private final OpenAiRequest asked;
-    private final boolean tokens;
-    private final boolean several;
-    private final List<String> wanted;
+    private final OpenAiRequest request;
+    private final boolean returnTokens;
+    private final boolean multipleChoices;
+    private final List<String> responseFields;
 
-    /** Choices that have more than one line. */
-    private final BitSet lines = new BitSet();
+    /** The choices whose text contains a newline. */
+    private final BitSet hasNewline = new BitSet();
 
     private final @Nullable PromptProgress progress;
     private String model;
 
     /**
-     * @param asked what is answered
-     * @param fields the request's own: whether a whole answer tells its tokens, too, and which
-     *     parts of its end are wanted
+     * Creates the format of one response.
+     *
+     * @param request the parsed request
+     * @param fields the raw request, for {@code return_tokens} and {@code response_fields}
      */
-    LlamaServerFormat(OpenAiRequest asked, JsonFields fields, Time time) {
-        this.asked = asked;
-        this.tokens = fields.flag("return_tokens");
-        this.wanted = wanted(fields.get("response_fields"));
-        this.several = asked.choices() > 1;
-        this.progress = asked.progress() ? new PromptProgress(time) : null;
-        this.model = asked.generate().getModel();
+    LlamaServerFormat(OpenAiRequest request, JsonFields fields, Time time) {
+        this.request = request;
+        this.returnTokens = fields.flag("return_tokens");
+        this.responseFields = readResponseFields(fields.get("response_fields"));
+        this.multipleChoices = request.choices() > 1;
+        this.progress = request.progress() ? new PromptProgress(time) : null;
+        this.model = request.generate().getModel();
     }
 
-    private static List<String> wanted(@Nullable JsonNode paths) {
+    private static List<String> readResponseFields(@Nullable JsonNode paths) {
         if (paths == null) {
             return List.of();
         }
@@ -60,138 +64,145 @@ final class LlamaServerFormat implements ApiFormat {
     }
 
     @Override
-    public boolean severalPrompts() {
-        return several;
+    public boolean hasMultiplePrompts() {
+        return multipleChoices;
     }
 
     @Override
-    public List<HttpData> news(GenerationEvent event) {
-        ObjectNode read = progress == null ? null : progress.of(event);
-        return read == null
+    public List<HttpData> progressEvents(GenerationEvent event) {
+        ObjectNode progressJson = progress == null ? null : progress.toJson(event);
+        return progressJson == null
                 ? List.of()
                 : List.of(
                         event(
-                                text(0, "", List.of(), true)
+                                contentJson(0, "", List.of(), true)
                                         .put("stop", false)
-                                        .set(PromptProgress.NAME, read)));
+                                        .set(PromptProgress.FIELD, progressJson)));
     }
 
     @Override
-    public void started(Started started) {
+    public void onStarted(Started started) {
         model = started.getModelId();
     }
 
     @Override
-    public MediaType streamType() {
+    public MediaType streamContentType() {
         return MediaType.EVENT_STREAM;
     }
 
     @Override
-    public HttpData ping(String why) {
-        return ApiFormat.comment(why);
+    public HttpData ping(String reason) {
+        return ApiFormat.pingComment(reason);
     }
 
     @Override
-    public List<HttpData> opening(int choice) {
+    public List<HttpData> startEvents(int choice) {
         return List.of();
     }
 
     @Override
-    public List<HttpData> piece(int choice, Delta delta) {
+    public List<HttpData> deltaEvents(int choice, Delta delta) {
         if (delta.getText().isEmpty() && delta.getChancesCount() == 0) {
             return List.of();
         }
-        note(choice, delta.getText());
+        trackNewline(choice, delta.getText());
         return List.of(
-                event(text(choice, delta.getText(), List.of(delta), true).put("stop", false)));
+                event(
+                        contentJson(choice, delta.getText(), List.of(delta), true)
+                                .put("stop", false)));
     }
 
-    private void note(int choice, String text) {
+    private void trackNewline(int choice, String text) {
         if (text.indexOf('\n') >= 0) {
-            lines.set(choice);
+            hasNewline.set(choice);
         }
     }
 
-    private static ObjectNode text(
+    private static ObjectNode contentJson(
             int choice, String text, List<Delta> deltas, boolean withTokens) {
         ObjectNode json = Json.object().put("index", choice).put("content", text);
         ArrayNode tokens = json.putArray("tokens");
         if (withTokens) {
             deltas.forEach(delta -> delta.getTokensList().forEach(tokens::add));
         }
-        List<TokenChances> chances =
+        List<TokenChances> logprobs =
                 deltas.stream().flatMap(delta -> delta.getChancesList().stream()).toList();
-        if (!chances.isEmpty()) {
-            json.set("completion_probabilities", Logprobs.tokens(chances, true));
+        if (!logprobs.isEmpty()) {
+            json.set("completion_probabilities", Logprobs.tokens(logprobs, true));
         }
         return json;
     }
 
     @Override
-    public List<HttpData> ended(int choice, Finished finished) {
-        return List.of(event(end(choice, text(choice, "", List.of(), true), finished)));
+    public List<HttpData> finishEvents(int choice, Finished finished) {
+        return List.of(
+                event(addFinalFields(choice, contentJson(choice, "", List.of(), true), finished)));
     }
 
     @Override
-    public List<HttpData> closing(Finished total) {
+    public List<HttpData> endEvents(Finished total) {
         return List.of();
     }
 
     @Override
-    public HttpData broken(Problem problem) {
+    public HttpData errorEvent(Problem problem) {
         return event(OpenAiErrors.json(problem));
     }
 
     @Override
-    public HttpData whole(List<Choice> choices, Finished total) {
-        ArrayNode all = Json.array();
+    public HttpData responseBody(List<Choice> choices, Finished total) {
+        ArrayNode results = Json.array();
         for (int i = 0; i < choices.size(); i++) {
             Choice choice = choices.get(i);
             String text = choice.text();
-            note(i, text);
-            all.add(end(i, text(i, text, choice.deltas(), tokens), choice.finished()));
+            trackNewline(i, text);
+            results.add(
+                    addFinalFields(
+                            i,
+                            contentJson(i, text, choice.deltas(), returnTokens),
+                            choice.finished()));
         }
-        return HttpData.wrap(Json.bytes(several ? all : all.get(0)));
+        return HttpData.wrap(Json.bytes(multipleChoices ? results : results.get(0)));
     }
 
     @Override
-    public HttpResponse refused(Problem problem) {
+    public HttpResponse errorResponse(Problem problem) {
         return OpenAiErrors.response(problem);
     }
 
-    private ObjectNode end(int choice, ObjectNode json, Finished finished) {
-        boolean limit = finished.getReason() == FinishReason.FINISH_REASON_LENGTH;
-        String word = finished.getStop();
+    private ObjectNode addFinalFields(int choice, ObjectNode json, Finished finished) {
+        boolean hitLimit = finished.getReason() == FinishReason.FINISH_REASON_LENGTH;
+        String stopWord = finished.getStop();
         json.put("stop", true);
         json.put("model", model);
         json.put("tokens_predicted", finished.getCompletionTokens());
         json.put("tokens_evaluated", finished.getPromptTokens());
         json.put("tokens_cached", finished.getReusedTokens());
         json.put("truncated", false);
-        json.put("stop_type", limit ? "limit" : word.isEmpty() ? "eos" : "word");
-        json.put("stopping_word", word);
-        json.put("has_new_line", lines.get(choice));
+        json.put("stop_type", hitLimit ? "limit" : stopWord.isEmpty() ? "eos" : "word");
+        json.put("stopping_word", stopWord);
+        json.put("has_new_line", hasNewline.get(choice));
         json.set("timings", Timings.of(finished));
-        GenerateRequest generated = asked.generate(choice);
-        json.put("prompt", generated.getPrompt());
-        json.set("generation_settings", settings(generated));
-        if (wanted.isEmpty()) {
+        GenerateRequest generate = request.generate(choice);
+        json.put("prompt", generate.getPrompt());
+        json.set("generation_settings", generationSettings(generate));
+        if (responseFields.isEmpty()) {
             return json;
         }
-        ObjectNode some = Json.object();
-        for (String path : wanted) {
+        ObjectNode selected = Json.object();
+        for (String path : responseFields) {
             JsonNode part = json.at("/" + path);
             if (!part.isMissingNode()) {
-                some.set(path, part);
+                selected.set(path, part);
             }
         }
-        return some;
+        return selected;
     }
 
-    private static ObjectNode settings(GenerateRequest asked) {
-        SamplingMessage sampling = asked.getSampling();
+    private static ObjectNode generationSettings(GenerateRequest request) {
+        SamplingMessage sampling = request.getSampling();
         ObjectNode json = Json.object();
-        json.put("n_predict", asked.getMaxTokens() == 0 ? -1 : asked.getMaxTokens());
+        json.put("n_predict", request.getMaxTokens() == 0 ? -1 : request.getMaxTokens());
         json.put("seed", sampling.getSeed());
         json.put("temperature", sampling.getTemperature());
         json.put("top_k", sampling.getTopK());
@@ -208,11 +219,11 @@ final class LlamaServerFormat implements ApiFormat {
         json.put("xtc_probability", extended.getXtcProbability());
         json.put("dynatemp_range", extended.getDynatempRange());
         json.put("grammar", sampling.getGrammar());
-        asked.getStopList().forEach(json.putArray("stop")::add);
+        request.getStopList().forEach(json.putArray("stop")::add);
         return json;
     }
 
     private static HttpData event(ObjectNode json) {
-        return HttpData.ofUtf8("data: " + Json.written(json) + "\n\n");
+        return HttpData.ofUtf8("data: " + Json.write(json) + "\n\n");
     }
 }

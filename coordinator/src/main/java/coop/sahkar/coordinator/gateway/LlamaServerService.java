@@ -11,16 +11,16 @@ import java.util.Map;
 import java.util.random.RandomGenerator;
 import tools.jackson.databind.node.ObjectNode;
 
-/** {@code POST /completion}, {@code /infill} and {@code GET /props}, as llama-server has them. */
+/** Serves llama-server's {@code POST /completion}, {@code POST /infill} and {@code GET /props}. */
 final class LlamaServerService extends JsonService {
-    /** What llama-server does when nothing is said. */
+    /** llama-server's sampling defaults. */
     private static final Map<String, Double> DEFAULTS =
             Map.of("temperature", 0.8, "top_k", 40.0, "top_p", 0.95, "min_p", 0.05);
 
-    /** Where texts with a gap go. */
+    /** The fill-in-the-middle endpoint. */
     static final String INFILL = "/infill";
 
-    private static final List<String> SAME =
+    private static final List<String> COPIED_FIELDS =
             List.of(
                     "model",
                     "prompt",
@@ -33,52 +33,58 @@ final class LlamaServerService extends JsonService {
 
     private final RandomGenerator random = new SecureRandom();
     private final GatewayPool pool;
-    private final CompletionDispatcher answering;
+    private final CompletionDispatcher dispatcher;
 
-    LlamaServerService(GatewayPool pool, CompletionDispatcher answering) {
+    LlamaServerService(GatewayPool pool, CompletionDispatcher dispatcher) {
         this.pool = pool;
-        this.answering = answering;
+        this.dispatcher = dispatcher;
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
-            JsonFields fields = answering.runner().models().asked(whole.content().array());
-            boolean fillsIn = ApiPaths.plain(context.path()).equals(INFILL);
+            JsonFields fields =
+                    dispatcher
+                            .runner()
+                            .models()
+                            .parseWithDefaultModel(httpRequest.content().array());
+            boolean infill = ApiPaths.canonical(context.path()).equals(INFILL);
             OpenAiRequest request =
-                    OpenAiRequest.checked(
-                            new JsonFields(written(fields, fillsIn)),
+                    OpenAiRequest.validated(
+                            new JsonFields(toOpenAi(fields, infill)),
                             false,
                             RequestIds.of(context),
                             random.nextLong(1, Long.MAX_VALUE));
             LlamaServerFormat format = new LlamaServerFormat(request, fields, pool.time());
-            return answering.start(request, format, Callers.of(context));
-        } catch (InvalidRequestException refused) {
-            return OpenAiErrors.response(refused.problem());
+            return dispatcher.start(request, format, Callers.of(context));
+        } catch (InvalidRequestException invalid) {
+            return OpenAiErrors.response(invalid.problem());
         }
     }
 
-    private static ObjectNode written(JsonFields fields, boolean fillsIn) {
-        ObjectNode written = Json.object();
-        DEFAULTS.forEach(written::put);
-        fields.copy(SAME, written);
-        if (fillsIn) {
-            written.put("prompt", fields.text("input_prefix", ""));
-            written.put(FillInMiddle.BEHIND, fields.text("input_suffix", ""));
-            written.put(FillInMiddle.BEGUN, fields.text("prompt", ""));
-            written.set(FillInMiddle.FILES, fields.get(FillInMiddle.FILES));
+    private static ObjectNode toOpenAi(JsonFields fields, boolean infill) {
+        ObjectNode translated = Json.object();
+        DEFAULTS.forEach(translated::put);
+        fields.copy(COPIED_FIELDS, translated);
+        if (infill) {
+            translated.put("prompt", fields.text("input_prefix", ""));
+            translated.put(FillInMiddle.SUFFIX_FIELD, fields.text("input_suffix", ""));
+            translated.put(FillInMiddle.COMPLETION_PREFIX_FIELD, fields.text("prompt", ""));
+            translated.set(FillInMiddle.FILES_FIELD, fields.get(FillInMiddle.FILES_FIELD));
         }
-        fields.copy(SamplingReader.NAMES, written);
-        fields.copy(UnsupportedParameters.NAMES, written);
-        fields.copy(GuidedDecoding.names(), written);
-        return written;
+        fields.copy(SamplingReader.NAMES, translated);
+        fields.copy(UnsupportedParameters.NAMES, translated);
+        fields.copy(GuidedDecoding.fieldNames(), translated);
+        return translated;
     }
 
     /** {@code GET /props}. */
     HttpResponse properties(ServiceRequestContext context) {
-        String named = context.queryParam("model");
+        String requestedModel = context.queryParam("model");
         List<ModelStatus> found =
-                named == null ? pool.models() : answering.runner().models().find(named);
+                requestedModel == null
+                        ? pool.models()
+                        : dispatcher.runner().models().find(requestedModel);
         if (found.isEmpty()) {
             return OpenAiErrors.response(
                     Problem.of(
@@ -91,7 +97,7 @@ final class LlamaServerService extends JsonService {
                 .put("n_ctx", pool.contextLength(model.getModelId()))
                 .putObject("params");
         json.put("total_slots", pool.maxConcurrentGenerations());
-        json.put("model_alias", answering.runner().models().shortId(model));
+        json.put("model_alias", dispatcher.runner().models().shortId(model));
         json.put("model_path", model.getModelId());
         json.putObject("modalities").put("vision", false).put("audio", false);
         json.put("build_info", "sahkar");

@@ -25,7 +25,7 @@ final class LogitBiasReader {
 
     static void read(JsonFields fields, SamplingMessage.Builder sampling) {
         JsonNode bias = fields.get(BIAS);
-        if (bias != null && !bias.equals(Json.text(""))) { // an empty form field
+        if (bias != null && !bias.equals(Json.stringNode(""))) { // an empty form field
             readBias(bias, sampling);
         }
         JsonNode bans = fields.get(BANS);
@@ -38,13 +38,13 @@ final class LogitBiasReader {
         if (!bias.isContainer()) {
             throw malformed();
         }
-        requireFew(bias.size(), BIAS);
+        checkCount(bias.size(), BIAS);
         if (bias.isObject()) {
             bias.forEachEntry((key, value) -> {
                 if (INTEGER.matcher(key).matches()) {
                     addToken(sampling, tokenId(key, BIAS), value(value));
                 } else {
-                    addText(sampling, Json.text(key), value(value));
+                    addText(sampling, Json.stringNode(key), value(value));
                 }
             });
             return;
@@ -68,7 +68,7 @@ final class LogitBiasReader {
                         ? bans.valueStream().map(id -> id.asString("?")).toList()
                         : List.of(
                                 JsonFields.text(bans, BANS).split(",", Limits.MAX_LOGIT_BIAS + 1));
-        requireFew(ids.size(), BANS);
+        checkCount(ids.size(), BANS);
         for (String id : ids) {
             if (!id.isBlank()) {
                 addToken(sampling, tokenId(id.strip(), BANS), LogitBias.BAN);
@@ -113,7 +113,7 @@ final class LogitBiasReader {
                 field, "A token id in %s must be a whole number, 0 or more.".formatted(field));
     }
 
-    private static void requireFew(int count, String field) {
+    private static void checkCount(int count, String field) {
         if (count > Limits.MAX_LOGIT_BIAS) {
             throw new InvalidRequestException(
                     field,

@@ -7,90 +7,92 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** How likely tokens were, as OpenAI's two endpoints say it. */
+/** Formats logprobs for OpenAI's chat and text completion endpoints. */
 final class Logprobs {
     private Logprobs() {}
 
     /**
-     * The value of {@code logprobs}.
+     * Returns the value of the {@code logprobs} field.
      *
-     * @param offset characters of the answer before these tokens
-     * @return null when there are none
+     * @param offset the number of characters generated before these tokens
+     * @return null if there are no logprobs
      */
-    static @Nullable ObjectNode of(boolean chat, List<TokenChances> chances, int offset) {
-        if (chances.isEmpty()) {
+    static @Nullable ObjectNode of(boolean chat, List<TokenChances> logprobs, int offset) {
+        if (logprobs.isEmpty()) {
             return null;
         }
-        return chat ? chat(chances) : completion(chances, offset);
+        return chat ? chatFormat(logprobs) : completionFormat(logprobs, offset);
     }
 
-    /** Characters of the tokens. */
-    static int chars(List<TokenChances> chances) {
-        return chances.stream().mapToInt(one -> text(one.getChances(0)).length()).sum();
+    /** Returns the total length of the sampled tokens' text. */
+    static int textLength(List<TokenChances> logprobs) {
+        return logprobs.stream().mapToInt(item -> text(item.getChances(0)).length()).sum();
     }
 
-    private static ObjectNode chat(List<TokenChances> chances) {
-        ObjectNode logprobs = Json.object();
-        logprobs.set("content", tokens(chances, false));
-        logprobs.putNull("refusal");
-        return logprobs;
+    private static ObjectNode chatFormat(List<TokenChances> logprobs) {
+        ObjectNode json = Json.object();
+        json.set("content", tokens(logprobs, false));
+        json.putNull("refusal");
+        return json;
     }
 
     /**
-     * One object for each token.
+     * Returns one object per token.
      *
-     * @param ids whether it names it by its id, too, as llama-server does
+     * @param withIds whether to include token ids, as llama-server does
      */
-    static ArrayNode tokens(List<TokenChances> chances, boolean ids) {
+    static ArrayNode tokens(List<TokenChances> logprobs, boolean withIds) {
         ArrayNode tokens = Json.array();
-        for (TokenChances of : chances) {
+        for (TokenChances entry : logprobs) {
             ObjectNode token = tokens.addObject();
-            put(token, of.getChances(0), ids);
+            put(token, entry.getChances(0), withIds);
             ArrayNode top = token.putArray("top_logprobs");
-            of.getChancesList().stream().skip(1).forEach(one -> put(top.addObject(), one, ids));
+            entry.getChancesList().stream()
+                    .skip(1)
+                    .forEach(item -> put(top.addObject(), item, withIds));
         }
         return tokens;
     }
 
-    private static void put(ObjectNode node, TokenChance chance, boolean ids) {
-        if (ids) {
-            node.put("id", chance.getToken());
+    private static void put(ObjectNode node, TokenChance candidate, boolean withIds) {
+        if (withIds) {
+            node.put("id", candidate.getToken());
         }
-        node.put("token", text(chance));
-        node.put("logprob", chance.getLogProbability());
+        node.put("token", text(candidate));
+        node.put("logprob", candidate.getLogProbability());
         ArrayNode bytes = node.putArray("bytes");
-        chance.getPiece().forEach(one -> bytes.add(Byte.toUnsignedInt(one)));
+        candidate.getPiece().forEach(item -> bytes.add(Byte.toUnsignedInt(item)));
     }
 
-    private static ObjectNode completion(List<TokenChances> chances, int offset) {
-        ObjectNode logprobs = Json.object();
-        ArrayNode tokens = logprobs.putArray("tokens");
-        ArrayNode own = logprobs.putArray("token_logprobs");
-        ArrayNode top = logprobs.putArray("top_logprobs");
-        ArrayNode offsets = logprobs.putArray("text_offset");
-        int at = offset;
-        for (TokenChances of : chances) {
-            TokenChance chosen = of.getChances(0);
-            tokens.add(text(chosen));
-            if (Float.isNaN(chosen.getLogProbability())) {
-                own.addNull(); // nothing stands before it
+    private static ObjectNode completionFormat(List<TokenChances> logprobs, int offset) {
+        ObjectNode json = Json.object();
+        ArrayNode tokens = json.putArray("tokens");
+        ArrayNode tokenLogprobs = json.putArray("token_logprobs");
+        ArrayNode top = json.putArray("top_logprobs");
+        ArrayNode offsets = json.putArray("text_offset");
+        int textOffset = offset;
+        for (TokenChances entry : logprobs) {
+            TokenChance sampled = entry.getChances(0);
+            tokens.add(text(sampled));
+            if (Float.isNaN(sampled.getLogProbability())) {
+                tokenLogprobs.addNull(); // the first prompt token has no logprob
                 top.addNull();
-                offsets.add(at);
-                at += text(chosen).length();
+                offsets.add(textOffset);
+                textOffset += text(sampled).length();
                 continue;
             }
-            own.add(chosen.getLogProbability());
-            ObjectNode likeliest = top.addObject();
-            of.getChancesList().stream()
+            tokenLogprobs.add(sampled.getLogProbability());
+            ObjectNode topTokens = top.addObject();
+            entry.getChancesList().stream()
                     .skip(1)
-                    .forEach(one -> likeliest.put(text(one), one.getLogProbability()));
-            offsets.add(at);
-            at += text(chosen).length();
+                    .forEach(item -> topTokens.put(text(item), item.getLogProbability()));
+            offsets.add(textOffset);
+            textOffset += text(sampled).length();
         }
-        return logprobs;
+        return json;
     }
 
-    private static String text(TokenChance chance) {
-        return chance.getPiece().toStringUtf8();
+    private static String text(TokenChance candidate) {
+        return candidate.getPiece().toStringUtf8();
     }
 }

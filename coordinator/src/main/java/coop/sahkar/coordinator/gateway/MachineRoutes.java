@@ -15,9 +15,12 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 
-/** What operators have the coordinator's own machine do: publish models, and look for faults. */
+/**
+ * The HTTP endpoints for operator actions on the coordinator's own machine: publishing models and
+ * running diagnostics.
+ */
 final class MachineRoutes implements AutoCloseable {
-    private static final int LONGEST_NAME = 1_000;
+    private static final int MAX_MODEL_NAME_LENGTH = 1_000;
 
     private final Time time;
     private final OperatorTools tools;
@@ -25,64 +28,65 @@ final class MachineRoutes implements AutoCloseable {
 
     MachineRoutes(GatewayPool pool) {
         this.time = pool.time();
-        this.tools = pool.tools();
-        this.publications = new PublicationManager(tools, id -> ready(pool, id), time);
+        this.tools = pool.operatorTools();
+        this.publications = new PublicationManager(tools, id -> readiness(pool, id), time);
     }
 
-    private static Optional<Boolean> ready(GatewayPool pool, String modelId) {
+    private static Optional<Boolean> readiness(GatewayPool pool, String modelId) {
         return pool.models().stream()
                 .filter(model -> model.getModelId().equals(modelId))
                 .findFirst()
                 .map(ModelStatus::getReady);
     }
 
-    /** By path. */
+    /** Returns the services by path. */
     Map<String, HttpService> services() {
         return Map.of(
                 "/v1/findings",
                 new AdminEndpoint(Map.of(HttpMethod.GET, this::findings)),
                 "/v1/publications",
-                new AdminEndpoint(Map.of(HttpMethod.GET, this::list, HttpMethod.POST, this::begin)),
+                new AdminEndpoint(
+                        Map.of(HttpMethod.GET, this::list, HttpMethod.POST, this::publish)),
                 "/v1/publications/{id}",
                 new AdminEndpoint(Map.of(HttpMethod.DELETE, this::stop)));
     }
 
-    private HttpResponse findings(AdminRequest asked) {
-        AccountService.mustOperate(asked.caller(), "looks for faults");
+    private HttpResponse findings(AdminRequest request) {
+        AccountService.requireOperator(request.caller(), "looks for faults");
         try {
             Map<String, Object> fields = new LinkedHashMap<>();
             fields.put("object", "list");
-            fields.put("data", tools.findings());
+            fields.put("data", tools.diagnose());
             fields.put("now", time.unixMillis() / 1_000);
             return Json.response(200, fields);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return OpenAiErrors.response(Problems.coordinatorStops());
+            return OpenAiErrors.response(Problems.coordinatorStopping());
         }
     }
 
-    private HttpResponse list(AdminRequest asked) {
-        AccountService.mustOperate(asked.caller(), "publishes models");
+    private HttpResponse list(AdminRequest request) {
+        AccountService.requireOperator(request.caller(), "publishes models");
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("object", "list");
-        fields.put("files", tools.files());
+        fields.put("files", tools.publishableFiles());
         fields.put("data", publications.all().stream().map(MachineRoutes::json).toList());
         return Json.response(200, fields);
     }
 
-    private HttpResponse begin(AdminRequest asked) {
-        AccountService.mustOperate(asked.caller(), "publishes models");
-        String model = asked.body().text("model", "").strip();
-        if (model.length() > LONGEST_NAME || !model.matches("\\P{Cntrl}+")) {
+    private HttpResponse publish(AdminRequest request) {
+        AccountService.requireOperator(request.caller(), "publishes models");
+        String model = request.body().text("model", "").strip();
+        if (model.length() > MAX_MODEL_NAME_LENGTH || !model.matches("\\P{Cntrl}+")) {
             throw new InvalidRequestException(
                     "model", "model is a file of this machine, or hf.co/USER/REPO:Q4_K_M.");
         }
-        return Json.response(200, json(publications.begin(model)));
+        return Json.response(200, json(publications.start(model)));
     }
 
-    private HttpResponse stop(AdminRequest asked) {
-        AccountService.mustOperate(asked.caller(), "publishes models");
-        return Json.response(200, json(publications.stop(asked.named("id"))));
+    private HttpResponse stop(AdminRequest request) {
+        AccountService.requireOperator(request.caller(), "publishes models");
+        return Json.response(200, json(publications.stop(request.pathParam("id"))));
     }
 
     private static Map<String, Object> json(Publication publication) {

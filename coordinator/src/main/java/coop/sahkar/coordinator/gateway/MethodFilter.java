@@ -8,25 +8,25 @@ import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import com.linecorp.armeria.server.SimpleDecoratingHttpService;
 
-/** Answers other methods than the one a path is for with 405 and says which it is. */
+/** Responds with 405 and an {@code Allow} header to any method other than the path's own. */
 final class MethodFilter extends SimpleDecoratingHttpService {
-    private final HttpMethod only;
+    private final HttpMethod allowed;
 
-    MethodFilter(HttpMethod only, HttpService delegate) {
+    MethodFilter(HttpMethod allowed, HttpService delegate) {
         super(delegate);
-        this.only = only;
+        this.allowed = allowed;
     }
 
     @Override
     public HttpResponse serve(ServiceRequestContext context, HttpRequest request) throws Exception {
         HttpMethod method = request.method();
-        boolean head = method == HttpMethod.HEAD && only == HttpMethod.GET;
-        if (method == only || head) {
+        boolean isHead = method == HttpMethod.HEAD && allowed == HttpMethod.GET;
+        if (method == allowed || isHead) {
             return unwrap().serve(context, request);
         }
         return ApiDialect.of(context.path())
-                .plain(405, "This path takes %s, not %s.".formatted(only, method), null)
+                .httpError(405, "This path takes %s, not %s.".formatted(allowed, method), null)
                 .mapHeaders(headers ->
-                        headers.withMutations(h -> h.set(HttpHeaderNames.ALLOW, only.name())));
+                        headers.withMutations(h -> h.set(HttpHeaderNames.ALLOW, allowed.name())));
     }
 }

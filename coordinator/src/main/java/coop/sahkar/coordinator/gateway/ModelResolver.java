@@ -8,114 +8,117 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 
 /**
- * Finds the model that a caller means: by its id or the beginning of one, by its name in whatever
- * case, or by what the operator says that it is called. What the pool itself calls a model comes
- * first. Thread-safe.
+ * Resolves a requested model by id, id prefix, case-insensitive name or operator-defined alias. The
+ * pool's own names take precedence over aliases. Thread-safe.
  */
 final class ModelResolver {
-    /** Digits of the hash that short ids have where a name does not tell models apart. */
-    private static final int SHORT_HASH = 12;
+    /** Hash digits in the short id of a model whose name is ambiguous. */
+    private static final int SHORT_HASH_CHARS = 12;
 
-    private static final int FEWEST_HASH = 8;
+    private static final int MIN_HASH_CHARS = 8;
 
-    /** Models that a sentence has room for. */
-    private static final int MOST_LISTED = 10;
+    /** The maximum number of models listed in an error message. */
+    private static final int MAX_LISTED_MODELS = 10;
 
     private final GatewayPool pool;
     private final Map<String, String> aliases;
 
     /**
-     * @param aliases models by what else they are called; there {@code *} stands for anything
+     * Creates a resolver.
+     *
+     * @param aliases maps alias patterns to models; {@code *} is a wildcard
      */
     ModelResolver(GatewayPool pool, Map<String, String> aliases) {
         this.pool = pool;
         this.aliases = aliases;
     }
 
-    /** The models that a name can mean: none, one, or several of the same name. */
-    List<ModelStatus> find(String named) {
-        List<ModelStatus> found = ofPool(named);
+    /** Returns the models that match a name: none, one, or several with the same name. */
+    List<ModelStatus> find(String name) {
+        List<ModelStatus> found = findInPool(name);
         if (!found.isEmpty()) {
             return found;
         }
         return aliases.entrySet().stream()
-                .filter(alias -> matches(alias.getKey(), named))
+                .filter(alias -> matches(alias.getKey(), name))
                 .findFirst()
-                .map(alias -> ofPool(alias.getValue()))
+                .map(alias -> findInPool(alias.getValue()))
                 .orElse(List.of());
     }
 
     /**
-     * What a request says, with the pool's only model where it names none, as clients of servers
-     * with a single one do.
+     * Parses a request body. If it names no model, fills in the pool's only one, as clients of
+     * single-model servers expect.
      *
-     * @throws InvalidRequestException if there is a choice, or nothing to choose
+     * @throws InvalidRequestException if no model is named and the pool does not have exactly one
      */
-    JsonFields asked(byte[] body) {
-        JsonFields asked = RequestBody.parse(body);
-        if (asked.text("model", "").isEmpty()) {
-            List<String> all =
+    JsonFields parseWithDefaultModel(byte[] body) {
+        JsonFields fields = RequestBody.parse(body);
+        if (fields.text("model", "").isEmpty()) {
+            List<String> ids =
                     pool.models().stream()
-                            .filter(model -> !Sunset.over(model, pool.time().unixMillis()))
+                            .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
                             .map(this::shortId)
                             .toList();
-            if (all.size() != 1) {
-                throw new InvalidRequestException("model", unnamed(all));
+            if (ids.size() != 1) {
+                throw new InvalidRequestException("model", missingModelMessage(ids));
             }
-            asked.object().put("model", all.getFirst());
+            fields.object().put("model", ids.getFirst());
         }
-        return asked;
+        return fields;
     }
 
-    private static String unnamed(List<String> all) {
-        if (all.isEmpty()) {
+    private static String missingModelMessage(List<String> ids) {
+        if (ids.isEmpty()) {
             return "model is missing, and this pool has no model now.";
         }
-        String more = all.size() > MOST_LISTED ? ", …; GET /v1/models lists all." : ".";
+        String suffix = ids.size() > MAX_LISTED_MODELS ? ", …; GET /v1/models lists all." : ".";
         return "model is missing; name one of: "
-                + String.join(", ", all.subList(0, Math.min(all.size(), MOST_LISTED)))
-                + more;
+                + String.join(", ", ids.subList(0, Math.min(ids.size(), MAX_LISTED_MODELS)))
+                + suffix;
     }
 
-    private List<ModelStatus> ofPool(String named) {
-        List<ModelStatus> found = pool.modelsNamed(named);
+    private List<ModelStatus> findInPool(String name) {
+        List<ModelStatus> found = pool.modelsNamed(name);
         if (!found.isEmpty()) {
             return found;
         }
-        String lower = named.toLowerCase(Locale.ROOT);
-        List<ModelStatus> inAnyCase =
+        String lower = name.toLowerCase(Locale.ROOT);
+        List<ModelStatus> ignoringCase =
                 pool.models().stream()
                         .filter(model -> lower.equals(model.getName().toLowerCase(Locale.ROOT)))
                         .toList();
-        int hash = named.indexOf('@') + 1;
-        return hash > 0 && named.length() - hash >= FEWEST_HASH
+        int hashStart = name.indexOf('@') + 1;
+        return hashStart > 0 && name.length() - hashStart >= MIN_HASH_CHARS
                 ? pool.models().stream()
-                        .filter(model -> model.getModelId().startsWith(named))
+                        .filter(model -> model.getModelId().startsWith(name))
                         .toList()
-                : inAnyCase;
+                : ignoringCase;
     }
 
-    private static boolean matches(String pattern, String named) {
+    private static boolean matches(String pattern, String name) {
         StringBuilder regex = new StringBuilder();
         for (String part : pattern.split("\\*", -1)) {
             regex.append(regex.isEmpty() ? "" : ".*").append(Pattern.quote(part));
         }
-        return Pattern.compile(regex.toString(), Pattern.CASE_INSENSITIVE).matcher(named).matches();
+        return Pattern.compile(regex.toString(), Pattern.CASE_INSENSITIVE).matcher(name).matches();
     }
 
-    /** The id of the one model that a name means. */
-    Optional<String> id(String named) {
-        if (named.indexOf('@') > 0 && pool.contextLength(named) > 0) {
-            return Optional.of(named); // an id already
+    /** Returns the model's id if the name matches exactly one model. */
+    Optional<String> resolveId(String name) {
+        if (name.indexOf('@') > 0 && pool.contextLength(name) > 0) {
+            return Optional.of(name); // already an id
         }
-        List<ModelStatus> found = find(named);
+        List<ModelStatus> found = find(name);
         return found.size() == 1 ? Optional.of(found.getFirst().getModelId()) : Optional.empty();
     }
 
-    /** What callers are to call a model: its name, unless others have the same. */
+    /**
+     * Returns the name shown to callers: the model's name, or a short id if the name is ambiguous.
+     */
     String shortId(ModelStatus model) {
         String id = model.getModelId();
-        int end = Math.min(id.length(), id.indexOf('@') + 1 + SHORT_HASH);
+        int end = Math.min(id.length(), id.indexOf('@') + 1 + SHORT_HASH_CHARS);
         return pool.modelsNamed(model.getName()).size() == 1
                 ? model.getName()
                 : id.substring(0, end);

@@ -7,157 +7,171 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The decimal numerals, without exponents, of a range of numbers, as a grammar.
+ * Generates a GBNF grammar for the decimal numbers in a range, without exponents.
  *
- * @param low least
- * @param high greatest
+ * @param low the inclusive minimum
+ * @param high the inclusive maximum
  */
 record NumberRange(BigDecimal low, BigDecimal high) {
-    /** Numerals have at most 15 digits before the point. */
-    private static final BigDecimal MOST = BigDecimal.valueOf(999_999_999_999_999L);
+    /** At most 15 digits before the decimal point. */
+    private static final BigDecimal MAX_MAGNITUDE = BigDecimal.valueOf(999_999_999_999_999L);
 
-    /** Digits behind the point that bounds are held to. */
+    /** The number of decimal places to which bounds are enforced. */
     private static final int SCALE = 12;
 
-    /** How far a number stays from a bound that does not belong to the range. */
+    /** The distance kept from an exclusive bound. */
     private static final BigDecimal STEP = BigDecimal.ONE.movePointLeft(SCALE);
 
-    private static final String MORE = "[0-9]{0,3}";
+    private static final String EXTRA_DIGITS = "[0-9]{0,3}";
 
     /**
-     * The range that a schema's keywords ask for.
+     * Reads the range from a schema's keywords.
      *
-     * @return null if they ask for none
+     * @return null if the schema has no bounds
      */
-    static @Nullable NumberRange of(JsonFields fields, String at) {
-        BigDecimal low = bound(fields, "minimum", at);
-        BigDecimal above = bound(fields, "exclusiveMinimum", at);
-        BigDecimal high = bound(fields, "maximum", at);
-        BigDecimal below = bound(fields, "exclusiveMaximum", at);
-        if (low == null && above == null && high == null && below == null) {
+    static @Nullable NumberRange of(JsonFields fields, String path) {
+        BigDecimal low = bound(fields, "minimum", path);
+        BigDecimal exclusiveMinimum = bound(fields, "exclusiveMinimum", path);
+        BigDecimal high = bound(fields, "maximum", path);
+        BigDecimal exclusiveMaximum = bound(fields, "exclusiveMaximum", path);
+        if (low == null && exclusiveMinimum == null && high == null && exclusiveMaximum == null) {
             return null;
         }
-        BigDecimal least = low == null ? MOST.negate() : low.setScale(SCALE, RoundingMode.CEILING);
-        BigDecimal most = high == null ? MOST : high.setScale(SCALE, RoundingMode.FLOOR);
-        if (above != null) {
-            least = least.max(above.setScale(SCALE, RoundingMode.FLOOR).add(STEP));
+        BigDecimal min =
+                low == null ? MAX_MAGNITUDE.negate() : low.setScale(SCALE, RoundingMode.CEILING);
+        BigDecimal max = high == null ? MAX_MAGNITUDE : high.setScale(SCALE, RoundingMode.FLOOR);
+        if (exclusiveMinimum != null) {
+            min = min.max(exclusiveMinimum.setScale(SCALE, RoundingMode.FLOOR).add(STEP));
         }
-        if (below != null) {
-            most = most.min(below.setScale(SCALE, RoundingMode.CEILING).subtract(STEP));
+        if (exclusiveMaximum != null) {
+            max = max.min(exclusiveMaximum.setScale(SCALE, RoundingMode.CEILING).subtract(STEP));
         }
-        least = least.max(MOST.negate());
-        most = most.min(MOST);
-        if (least.compareTo(most) > 0) {
-            throw new InvalidRequestException(at + ".minimum", at + " allows no number at all.");
+        min = min.max(MAX_MAGNITUDE.negate());
+        max = max.min(MAX_MAGNITUDE);
+        if (min.compareTo(max) > 0) {
+            throw new InvalidRequestException(
+                    path + ".minimum", path + " allows no number at all.");
         }
-        return new NumberRange(least, most);
+        return new NumberRange(min, max);
     }
 
-    private static @Nullable BigDecimal bound(JsonFields fields, String word, String at) {
-        var node = fields.get(word);
+    private static @Nullable BigDecimal bound(JsonFields fields, String keyword, String path) {
+        var node = fields.get(keyword);
         return node == null
                 ? null
-                : BigDecimal.valueOf(JsonFields.number(node, at + "." + word))
-                        .max(MOST.negate())
-                        .min(MOST);
+                : BigDecimal.valueOf(JsonFields.number(node, path + "." + keyword))
+                        .max(MAX_MAGNITUDE.negate())
+                        .min(MAX_MAGNITUDE);
     }
 
-    /** Alternatives of a GBNF rule. */
+    /** Returns the alternatives of a GBNF rule. */
     String grammar() {
-        List<String> all = new ArrayList<>();
+        List<String> alternatives = new ArrayList<>();
         if (low.signum() < 0) {
             BigDecimal from = high.signum() < 0 ? high.negate() : BigDecimal.ZERO;
-            all.add("\"-\" (" + String.join(" | ", unsigned(from, low.negate())) + ")");
+            alternatives.add("\"-\" (" + String.join(" | ", unsigned(from, low.negate())) + ")");
         }
         if (high.signum() >= 0) {
-            all.addAll(unsigned(low.max(BigDecimal.ZERO), high));
+            alternatives.addAll(unsigned(low.max(BigDecimal.ZERO), high));
         }
-        return String.join(" | ", all);
+        return String.join(" | ", alternatives);
     }
 
     private static List<String> unsigned(BigDecimal from, BigDecimal to) {
-        List<String> all = new ArrayList<>();
+        List<String> alternatives = new ArrayList<>();
         long first = from.longValue();
         long last = to.longValue();
-        String begin = digits(from);
-        String end = digits(to);
+        String begin = fractionDigits(from);
+        String end = fractionDigits(to);
         if (first == last) {
-            all.add(quoted(first) + " \".\" (" + between(begin, end) + ")");
+            alternatives.add(quoted(first) + " \".\" (" + between(begin, end) + ")");
         } else {
-            all.add(quoted(first) + " \".\" (" + atLeast(begin) + ")");
+            alternatives.add(quoted(first) + " \".\" (" + atLeast(begin) + ")");
             if (last - first > 1) {
-                String whole = new IntegerRange(first + 1, last - 1).grammar();
-                all.add("(" + whole + ") (\".\" [0-9]{1,12})?");
+                String integers = new IntegerRange(first + 1, last - 1).grammar();
+                alternatives.add("(" + integers + ") (\".\" [0-9]{1,12})?");
             }
-            all.add(quoted(last));
+            alternatives.add(quoted(last));
             if (!end.isEmpty()) {
-                all.add(quoted(last) + " \".\" (" + atMost(end) + ")");
+                alternatives.add(quoted(last) + " \".\" (" + atMost(end) + ")");
             }
         }
         if (begin.isEmpty()) {
-            all.add(quoted(first));
+            alternatives.add(quoted(first));
         }
-        return all;
+        return alternatives;
     }
 
     private static String quoted(long number) {
         return "\"" + number + "\"";
     }
 
-    /** What stands behind the point, without zeros at the end. */
-    private static String digits(BigDecimal number) {
-        String all = number.setScale(SCALE, RoundingMode.UNNECESSARY).toPlainString();
-        return all.substring(all.indexOf('.') + 1).replaceFirst("0+$", "");
+    /** Returns the digits after the decimal point, without trailing zeros. */
+    private static String fractionDigits(BigDecimal number) {
+        String plain = number.setScale(SCALE, RoundingMode.UNNECESSARY).toPlainString();
+        return plain.substring(plain.indexOf('.') + 1).replaceFirst("0+$", "");
     }
 
     private static String atLeast(String low) {
-        List<String> all = new ArrayList<>();
+        List<String> alternatives = new ArrayList<>();
         for (int i = 0; i < low.length(); i++) {
             if (low.charAt(i) < '9') {
-                all.add(text(low.substring(0, i)) + range(low.charAt(i) + 1, '9') + MORE);
+                alternatives.add(
+                        literal(low.substring(0, i))
+                                + range(low.charAt(i) + 1, '9')
+                                + EXTRA_DIGITS);
             }
         }
-        all.add(low.isEmpty() ? "[0-9]{1,12}" : text(low) + MORE);
-        return String.join(" | ", all);
+        alternatives.add(low.isEmpty() ? "[0-9]{1,12}" : literal(low) + EXTRA_DIGITS);
+        return String.join(" | ", alternatives);
     }
 
     private static String atMost(String high) {
-        List<String> all = new ArrayList<>();
+        List<String> alternatives = new ArrayList<>();
         for (int i = 0; i < high.length(); i++) {
             if (high.charAt(i) > '0') {
-                all.add(text(high.substring(0, i)) + range('0', high.charAt(i) - 1) + MORE);
+                alternatives.add(
+                        literal(high.substring(0, i))
+                                + range('0', high.charAt(i) - 1)
+                                + EXTRA_DIGITS);
             }
         }
-        all.add(high.isEmpty() ? "\"0\"" : text(high).strip());
-        return String.join(" | ", all);
+        alternatives.add(high.isEmpty() ? "\"0\"" : literal(high).strip());
+        return String.join(" | ", alternatives);
     }
 
-    private static String between(String least, String most) {
-        int length = Math.max(least.length(), most.length());
-        String low = least + "0".repeat(length - least.length());
-        String high = most + "0".repeat(length - most.length());
-        int same = 0;
-        while (same < length && low.charAt(same) == high.charAt(same)) {
-            same++;
+    private static String between(String min, String max) {
+        int length = Math.max(min.length(), max.length());
+        String low = min + "0".repeat(length - min.length());
+        String high = max + "0".repeat(length - max.length());
+        int commonPrefix = 0;
+        while (commonPrefix < length && low.charAt(commonPrefix) == high.charAt(commonPrefix)) {
+            commonPrefix++;
         }
-        if (same == high.length()) {
-            return high.isEmpty() ? "\"0\"" : text(high).strip();
+        if (commonPrefix == high.length()) {
+            return high.isEmpty() ? "\"0\"" : literal(high).strip();
         }
-        String prefix = text(high.substring(0, same));
-        char first = low.charAt(same);
-        char last = high.charAt(same);
-        List<String> all = new ArrayList<>();
+        String prefix = literal(high.substring(0, commonPrefix));
+        char first = low.charAt(commonPrefix);
+        char last = high.charAt(commonPrefix);
+        List<String> alternatives = new ArrayList<>();
         if (last - first > 1) {
-            all.add(prefix + range(first + 1, last - 1) + MORE);
+            alternatives.add(prefix + range(first + 1, last - 1) + EXTRA_DIGITS);
         }
-        String rest = low.substring(same + 1).replaceFirst("0+$", "");
-        all.add(prefix + text("" + first) + "(" + (rest.isEmpty() ? MORE : atLeast(rest)) + ")");
-        String end = high.substring(same + 1);
-        all.add(prefix + text("" + last) + (end.isEmpty() ? "" : "(" + atMost(end) + ")"));
-        return String.join(" | ", all);
+        String rest = low.substring(commonPrefix + 1).replaceFirst("0+$", "");
+        alternatives.add(
+                prefix
+                        + literal("" + first)
+                        + "("
+                        + (rest.isEmpty() ? EXTRA_DIGITS : atLeast(rest))
+                        + ")");
+        String end = high.substring(commonPrefix + 1);
+        alternatives.add(
+                prefix + literal("" + last) + (end.isEmpty() ? "" : "(" + atMost(end) + ")"));
+        return String.join(" | ", alternatives);
     }
 
-    private static String text(String digits) {
+    private static String literal(String digits) {
         return digits.isEmpty() ? "" : "\"" + digits + "\" ";
     }
 

@@ -18,115 +18,117 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Answers as Ollama writes them; streams are one JSON object a line. Has one choice. */
+/** Writes a completion in Ollama's format: one choice, streamed as one JSON object per line. */
 final class OllamaFormat implements ApiFormat {
-    private static final MediaType LINES = MediaType.parse("application/x-ndjson");
+    private static final MediaType NDJSON = MediaType.parse("application/x-ndjson");
     private static final long NANOS_PER_MICRO = 1_000;
 
     private final Time time;
-    private final long beganNanos;
+    private final long startNanos;
     private final boolean chat;
     private final String model;
     private final @Nullable CallRules rules;
-    private final CalledFunctions called = new CalledFunctions();
-    private @Nullable OutputParser reader;
+    private final CalledFunctions toolCalls = new CalledFunctions();
+    private @Nullable OutputParser parser;
 
     /**
-     * @param chat which of the two shapes
+     * Creates the format of one response.
+     *
+     * @param chat true for {@code /api/chat}, false for {@code /api/generate}
      * @param model the model's name
-     * @param rules what is taken for a call of a function; null if nothing is
+     * @param rules how to recognize tool calls; null if there are no tools
      */
     OllamaFormat(boolean chat, String model, @Nullable CallRules rules, Time time) {
         this.time = time;
-        this.beganNanos = time.nanoTime();
+        this.startNanos = time.nanoTime();
         this.chat = chat;
         this.model = model;
         this.rules = rules;
     }
 
-    /** A problem in Ollama's shape, with {@code Retry-After} where waiting helps. */
-    static HttpResponse error(Problem problem) {
+    /** Returns an error in Ollama's format, with {@code Retry-After} for retryable problems. */
+    static HttpResponse toErrorResponse(Problem problem) {
         return HttpResponse.of(
-                OpenAiErrors.headers(problem), HttpData.wrap(Json.bytes(sentence(problem))));
+                OpenAiErrors.headers(problem), HttpData.wrap(Json.bytes(errorJson(problem))));
     }
 
-    private static ObjectNode sentence(Problem problem) {
+    private static ObjectNode errorJson(Problem problem) {
         ObjectNode json = Json.object();
         json.put("error", problem.message());
         return json;
     }
 
     /** The response to a request without a prompt, which only loads or unloads the model. */
-    HttpResponse loaded(boolean unload) {
+    HttpResponse loadResponse(boolean unload) {
         ObjectNode json = line("");
         json.put("done", true);
         json.put("done_reason", unload ? "unload" : "load");
         return Json.response(200, json);
     }
 
-    /** Clients want the name they asked for back. */
+    /** Keeps the model name, because clients expect the one that they asked for. */
     @Override
-    public void started(Started started) {
-        reader = reader == null ? OutputParser.of(started, rules) : reader;
+    public void onStarted(Started started) {
+        parser = parser == null ? OutputParser.of(started, rules) : parser;
     }
 
     @Override
-    public MediaType streamType() {
-        return LINES;
+    public MediaType streamContentType() {
+        return NDJSON;
     }
 
     @Override
-    public HttpData ping(String why) {
-        return written(line("").put("done", false));
+    public HttpData ping(String reason) {
+        return toNdjson(line("").put("done", false));
     }
 
     @Override
-    public List<HttpData> opening(int choice) {
+    public List<HttpData> startEvents(int choice) {
         return List.of();
     }
 
     @Override
-    public List<HttpData> piece(int choice, Delta delta) {
+    public List<HttpData> deltaEvents(int choice, Delta delta) {
         if (delta.getText().isEmpty()) {
             return List.of();
         }
-        return lines(OutputParser.more(reader, delta.getText()));
+        return toLines(OutputParser.parseOrText(parser, delta.getText()));
     }
 
-    /** A call is told when it is whole. */
-    private List<HttpData> lines(OutputParser.Chunk more) {
+    /** A tool call is sent only once it is complete. */
+    private List<HttpData> toLines(OutputParser.Chunk chunk) {
         List<HttpData> lines = new ArrayList<>();
-        if (!more.thought().isEmpty()) {
-            lines.add(written(thinking(line("").put("done", false), more.thought())));
+        if (!chunk.reasoning().isEmpty()) {
+            lines.add(toNdjson(withThinking(line("").put("done", false), chunk.reasoning())));
         }
-        for (CallReader.Part part : more.parts()) {
-            called.add(part);
+        for (CallReader.Part part : chunk.parts()) {
+            toolCalls.add(part);
             if (part instanceof CallReader.Part.Text(String text)) {
-                lines.add(written(line(text).put("done", false)));
+                lines.add(toNdjson(line(text).put("done", false)));
             } else if (part instanceof CallReader.Part.Ended(int index)) {
                 ObjectNode line = line("").put("done", false);
-                addCall(line, called, index);
-                lines.add(written(line));
+                addCall(line, toolCalls, index);
+                lines.add(toNdjson(line));
             }
         }
         return lines;
     }
 
-    private ObjectNode thinking(ObjectNode line, String thought) {
-        if (!thought.isEmpty()) {
-            (chat ? (ObjectNode) line.get("message") : line).put("thinking", thought);
+    private ObjectNode withThinking(ObjectNode line, String reasoning) {
+        if (!reasoning.isEmpty()) {
+            (chat ? (ObjectNode) line.get("message") : line).put("thinking", reasoning);
         }
         return line;
     }
 
-    private static void addCall(ObjectNode line, CalledFunctions called, int index) {
+    private static void addCall(ObjectNode line, CalledFunctions toolCalls, int index) {
         ObjectNode function =
                 ((ObjectNode) line.get("message"))
                         .withArray("/tool_calls")
                         .addObject()
                         .putObject("function")
-                        .put("name", called.name(index));
-        String arguments = called.arguments(index);
+                        .put("name", toolCalls.name(index));
+        String arguments = toolCalls.arguments(index);
         try {
             function.set("arguments", Json.object(arguments.getBytes(StandardCharsets.UTF_8)));
         } catch (InvalidRequestException malformed) {
@@ -135,29 +137,29 @@ final class OllamaFormat implements ApiFormat {
     }
 
     @Override
-    public List<HttpData> ended(int choice, Finished finished) {
-        List<HttpData> lines = new ArrayList<>(reader == null ? List.of() : lines(reader.end()));
-        lines.add(written(last("", finished)));
+    public List<HttpData> finishEvents(int choice, Finished finished) {
+        List<HttpData> lines = new ArrayList<>(parser == null ? List.of() : toLines(parser.end()));
+        lines.add(toNdjson(finalLine("", finished)));
         return lines;
     }
 
     @Override
-    public List<HttpData> closing(Finished total) {
+    public List<HttpData> endEvents(Finished total) {
         return List.of();
     }
 
     @Override
-    public HttpData broken(Problem problem) {
-        return written(sentence(problem));
+    public HttpData errorEvent(Problem problem) {
+        return toNdjson(errorJson(problem));
     }
 
     @Override
-    public HttpData whole(List<Choice> choices, Finished total) {
+    public HttpData responseBody(List<Choice> choices, Finished total) {
         String text = choices.getFirst().text();
-        String thought = OpenAiFormat.read(reader, text, called);
-        ObjectNode line = thinking(last(called.text(), total), thought);
-        for (int i = 0; i < called.count(); i++) {
-            addCall(line, called, i);
+        String reasoning = OpenAiFormat.parseAll(parser, text, toolCalls);
+        ObjectNode line = withThinking(finalLine(toolCalls.text(), total), reasoning);
+        for (int i = 0; i < toolCalls.count(); i++) {
+            addCall(line, toolCalls, i);
         }
         return HttpData.wrap(Json.bytes(line));
     }
@@ -168,8 +170,8 @@ final class OllamaFormat implements ApiFormat {
     }
 
     @Override
-    public HttpResponse refused(Problem problem) {
-        return error(problem);
+    public HttpResponse errorResponse(Problem problem) {
+        return toErrorResponse(problem);
     }
 
     private ObjectNode line(String text) {
@@ -184,12 +186,12 @@ final class OllamaFormat implements ApiFormat {
         return json;
     }
 
-    private ObjectNode last(String text, Finished finished) {
+    private ObjectNode finalLine(String text, Finished finished) {
         ObjectNode json = line(text);
-        boolean length = finished.getReason() == FinishReason.FINISH_REASON_LENGTH;
+        boolean hitLimit = finished.getReason() == FinishReason.FINISH_REASON_LENGTH;
         json.put("done", true);
-        json.put("done_reason", length ? "length" : "stop");
-        json.put("total_duration", time.nanoTime() - beganNanos);
+        json.put("done_reason", hitLimit ? "length" : "stop");
+        json.put("total_duration", time.nanoTime() - startNanos);
         json.put("load_duration", 0);
         json.put("prompt_eval_count", finished.getPromptTokens());
         json.put("prompt_eval_duration", finished.getFirstTokenMicros() * NANOS_PER_MICRO);
@@ -198,7 +200,7 @@ final class OllamaFormat implements ApiFormat {
         return json;
     }
 
-    private static HttpData written(ObjectNode json) {
+    private static HttpData toNdjson(ObjectNode json) {
         String line = new String(Json.bytes(json), StandardCharsets.UTF_8);
         return HttpData.ofUtf8(line + "\n");
     }

@@ -10,13 +10,13 @@ import java.util.List;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** The pool's models as Ollama's API tells of them. */
+/** Describes the pool's models in Ollama's API. */
 final class OllamaModels {
-    /** The release of Ollama whose API this is; some clients look for a recent one. */
+    /** The Ollama version to report; some clients require a recent one. */
     private static final String VERSION = "0.12.0";
 
-    /** When Ollama would forget a model that nobody asks; the pool serves it on. */
-    private static final Duration SERVED_ON = Duration.ofHours(1);
+    /** The reported time until an idle model is unloaded; the pool keeps serving it. */
+    private static final Duration REPORTED_EXPIRY = Duration.ofHours(1);
 
     private OllamaModels() {}
 
@@ -24,45 +24,46 @@ final class OllamaModels {
     static HttpResponse tags(GatewayPool pool) {
         ObjectNode json = Json.object();
         ArrayNode models = json.putArray("models");
-        for (ModelStatus model : served(pool)) {
-            models.add(described(model).put("modified_at", modified(model)));
+        for (ModelStatus model : servedModels(pool)) {
+            models.add(describe(model).put("modified_at", modifiedAt(model)));
         }
         return Json.response(200, json);
     }
 
     /** {@code GET /api/ps}: the same models, since workers have in memory what they serve. */
-    static HttpResponse loaded(GatewayPool pool) {
+    static HttpResponse running(GatewayPool pool) {
         ObjectNode json = Json.object();
         ArrayNode models = json.putArray("models");
-        for (ModelStatus model : served(pool)) {
-            ObjectNode one = described(model);
-            one.put("expires_at", pool.time().now().plus(SERVED_ON).toString());
-            one.put("size_vram", 0);
-            one.put("context_length", model.getContextLength());
-            models.add(one);
+        for (ModelStatus model : servedModels(pool)) {
+            ObjectNode entry = describe(model);
+            entry.put("expires_at", pool.time().now().plus(REPORTED_EXPIRY).toString());
+            entry.put("size_vram", 0);
+            entry.put("context_length", model.getContextLength());
+            models.add(entry);
         }
         return Json.response(200, json);
     }
 
-    private static List<ModelStatus> served(GatewayPool pool) {
+    private static List<ModelStatus> servedModels(GatewayPool pool) {
         return pool.models().stream()
-                .filter(model -> model.getReady() && !Sunset.over(model, pool.time().unixMillis()))
+                .filter(model ->
+                        model.getReady() && !Sunset.isPast(model, pool.time().unixMillis()))
                 .toList();
     }
 
-    private static ObjectNode described(ModelStatus model) {
-        ObjectNode one = Json.object();
-        String name = ModelNames.tagged(model.getName());
-        one.put("name", name);
-        one.put("model", name);
-        one.put("size", model.getFileBytes());
-        one.put("digest", digest(model));
-        one.set("details", details(model));
-        return one;
+    private static ObjectNode describe(ModelStatus model) {
+        ObjectNode entry = Json.object();
+        String name = ModelNames.withLatestTag(model.getName());
+        entry.put("name", name);
+        entry.put("model", name);
+        entry.put("size", model.getFileBytes());
+        entry.put("digest", digest(model));
+        entry.set("details", details(model));
+        return entry;
     }
 
-    /** What else Ollama's clients ask, such as to fetch a model. */
-    static HttpResponse nothingHere() {
+    /** The response to Ollama endpoints that the pool does not implement. */
+    static HttpResponse unsupported() {
         return Json.response(
                 404,
                 Json.object()
@@ -89,17 +90,17 @@ final class OllamaModels {
         info.put(model.getArchitecture() + ".context_length", model.getContextLength());
         info.put(model.getArchitecture() + ".block_count", model.getBlockCount());
         json.putArray("capabilities").add("completion").add("tools");
-        json.put("modified_at", modified(model));
+        json.put("modified_at", modifiedAt(model));
         return Json.response(200, json);
     }
 
     /**
-     * The model that is named, by id or name, also with the tag that Ollama's clients add.
+     * Resolves a model by id or name, with or without the tag that Ollama clients add.
      *
-     * @throws InvalidRequestException if there is not exactly one
+     * @throws InvalidRequestException unless exactly one model matches
      */
-    static ModelStatus find(ModelResolver finder, String wanted) {
-        List<ModelStatus> found = finder.find(wanted);
+    static ModelStatus find(ModelResolver resolver, String name) {
+        List<ModelStatus> found = resolver.find(name);
         if (found.size() != 1) {
             throw new InvalidRequestException(
                     Problem.of(
@@ -124,7 +125,7 @@ final class OllamaModels {
         return details;
     }
 
-    private static String modified(ModelStatus model) {
+    private static String modifiedAt(ModelStatus model) {
         return Instant.ofEpochMilli(model.getPublishedAtMillis()).toString();
     }
 

@@ -9,12 +9,12 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Reads requests in Ollama's shape by writing them anew in OpenAI's. Its defaults are kept where
- * they differ. Options about how a model is loaded are the workers' own affair and passed over;
- * what would change the answer and cannot be had is refused.
+ * Parses Ollama requests by translating them into OpenAI requests, keeping Ollama's defaults. Model
+ * loading options are up to the workers and are ignored. Unsupported options that would change the
+ * output are rejected.
  */
 final class OllamaRequests {
-    /** What Ollama does when nothing is said. */
+    /** Ollama's sampling defaults. */
     private static final Map<String, Double> DEFAULTS =
             Map.of(
                     "temperature", 0.8,
@@ -28,7 +28,7 @@ final class OllamaRequests {
     private OllamaRequests() {}
 
     /** True if {@code keep_alive} is zero. The pool keeps the model loaded all the same. */
-    static boolean unloads(JsonFields fields) {
+    static boolean isUnload(JsonFields fields) {
         JsonNode keepAlive = fields.object().path("keep_alive");
         return keepAlive.isNumber()
                 ? keepAlive.asDouble(1) == 0
@@ -36,12 +36,12 @@ final class OllamaRequests {
     }
 
     /** True if the client allows truncation of a prompt that is too long. */
-    static boolean truncates(JsonFields fields) {
+    static boolean allowsTruncation(JsonFields fields) {
         return fields.flag("truncate", true);
     }
 
-    /** Whether a request asks for nothing but that the model be there. */
-    static boolean onlyLoads(JsonFields fields, boolean chat) {
+    /** True if the request has no input and only asks to load the model. */
+    static boolean isLoadOnly(JsonFields fields, boolean chat) {
         JsonNode input = fields.get(chat ? "messages" : "prompt");
         return input == null
                 || (input.isArray() && input.isEmpty())
@@ -49,86 +49,92 @@ final class OllamaRequests {
     }
 
     /**
-     * Reads a request.
+     * Parses a request.
      *
-     * @throws InvalidRequestException for the first fault found
+     * @throws InvalidRequestException for the first error found
      */
     static OpenAiRequest read(
-            JsonFields fields, boolean chat, String model, String requestId, long drawnSeed) {
-        refuse(fields, "template", "images", "context", "logprobs", "top_logprobs");
-        String behind = chat ? null : fields.text(FillInMiddle.BEHIND);
+            JsonFields fields, boolean chat, String model, String requestId, long randomSeed) {
+        rejectIfSet(fields, "template", "images", "context", "logprobs", "top_logprobs");
+        String suffix = chat ? null : fields.text(FillInMiddle.SUFFIX_FIELD);
         if (!chat) {
-            refuse(fields, "tools");
+            rejectIfSet(fields, "tools");
         }
-        boolean fillsIn = behind != null && !behind.isEmpty();
-        boolean plain = fillsIn || (!chat && fields.flag("raw"));
+        boolean infill = suffix != null && !suffix.isEmpty();
+        boolean rawPrompt = infill || (!chat && fields.flag("raw"));
         HistoryRepairs repairs = new HistoryRepairs();
-        ObjectNode written = Json.object();
-        written.put("model", model);
-        written.put("stream", fields.flag("stream", true));
-        if (plain) {
-            written.put("prompt", fields.text("prompt"));
-            written.put(FillInMiddle.BEHIND, behind);
+        ObjectNode translated = Json.object();
+        translated.put("model", model);
+        translated.put("stream", fields.flag("stream", true));
+        if (rawPrompt) {
+            translated.put("prompt", fields.text("prompt"));
+            translated.put(FillInMiddle.SUFFIX_FIELD, suffix);
         } else {
-            written.set("messages", chat ? messages(fields, repairs) : asked(fields));
+            translated.set(
+                    "messages",
+                    chat ? translateMessages(fields, repairs) : promptAsMessages(fields));
         }
         if (chat && fields.has("tools")) {
-            written.set("tools", fields.get("tools"));
+            translated.set("tools", fields.get("tools"));
         }
-        writeThinking(fields.get("think"), written);
-        writeOptions(fields.inner("options"), written);
-        writeFormat(fields.get("format"), written);
-        AssistantPrefill.expect(written);
-        return OpenAiRequest.checked(
-                        new JsonFields(written), !plain, requestId, drawnSeed, truncates(fields))
-                .adjusting(fields.repaired())
-                .adjusting(repairs.any() ? List.of("messages") : List.of());
+        writeThinking(fields.get("think"), translated);
+        writeOptions(fields.nested("options"), translated);
+        writeFormat(fields.get("format"), translated);
+        AssistantPrefill.enableIfPresent(translated);
+        return OpenAiRequest.validated(
+                        new JsonFields(translated),
+                        !rawPrompt,
+                        requestId,
+                        randomSeed,
+                        allowsTruncation(fields))
+                .withAdjusted(fields.repaired())
+                .withAdjusted(repairs.anyRepaired() ? List.of("messages") : List.of());
     }
 
-    /** Whether to think, or how much. */
-    private static void writeThinking(@Nullable JsonNode think, ObjectNode written) {
+    /** Translates {@code think}, which is a boolean or a reasoning effort. */
+    private static void writeThinking(@Nullable JsonNode think, ObjectNode translated) {
         if (think == null) {
             return;
         }
         if (!think.isBoolean() && !think.isString()) {
             throw new InvalidRequestException("think", "think must be true, false, or how much.");
         }
-        written.put("enable_thinking", !think.isBoolean() || think.booleanValue());
+        translated.put("enable_thinking", !think.isBoolean() || think.booleanValue());
         if (think.isString()) {
-            written.set("reasoning_effort", think);
+            translated.set("reasoning_effort", think);
         }
     }
 
-    private static void refuse(JsonFields fields, String... names) {
+    private static void rejectIfSet(JsonFields fields, String... names) {
         for (String name : names) {
             JsonNode value = fields.get(name);
-            boolean nothing =
+            boolean unset =
                     value == null
                             || (value.isContainer() && value.isEmpty())
                             || (value.isBoolean() && !value.booleanValue())
                             || (value.isNumber() && value.asDouble(1) == 0)
                             || (value.isString() && value.stringValue().isEmpty());
-            if (!nothing) {
+            if (!unset) {
                 throw new InvalidRequestException(name, name + " is not supported; leave it out.");
             }
         }
     }
 
     /** Renames Ollama's fields in place; {@link ChatReader} reads its tool calls as they are. */
-    private static JsonNode messages(JsonFields fields, HistoryRepairs repairs) {
-        JsonNode messages = ChatReader.required(fields.get("messages"));
+    private static JsonNode translateMessages(JsonFields fields, HistoryRepairs repairs) {
+        JsonNode messages = ChatReader.requireMessages(fields.get("messages"));
         repairs.forEach(
                 messages,
                 "messages",
-                (node, at) -> {
+                (node, path) -> {
                     if (node instanceof ObjectNode message) {
-                        translate(message, at, repairs);
+                        translate(message, path, repairs);
                     }
                 });
         return messages;
     }
 
-    private static void translate(ObjectNode message, String at, HistoryRepairs repairs) {
+    private static void translate(ObjectNode message, String path, HistoryRepairs repairs) {
         if (!message.hasNonNull("content")) {
             message.put("content", "");
         }
@@ -137,15 +143,17 @@ final class OllamaRequests {
         }
         if (!message.path("images").isEmpty()) {
             if (message.path("role").asString("").equals("user")) {
-                repairs.refuseIfLatest(at + ".images", "is not supported; leave it out.");
+                repairs.refuseIfLatest(path + ".images", "is not supported; leave it out.");
             }
-            repairs.repaired();
-            String text = new ChatReader(repairs).content(message.get("content"), at, "tool");
-            message.put("content", (text.isEmpty() ? "" : text + "\n") + ChatReader.NO_TEXT);
+            repairs.markRepaired();
+            String text = new ChatReader(repairs).content(message.get("content"), path, "tool");
+            message.put(
+                    "content",
+                    (text.isEmpty() ? "" : text + "\n") + ChatReader.NON_TEXT_PLACEHOLDER);
         }
     }
 
-    private static ArrayNode asked(JsonFields fields) {
+    private static ArrayNode promptAsMessages(JsonFields fields) {
         ArrayNode messages = Json.object().putArray("messages");
         String system = fields.text("system");
         if (system != null && !system.isEmpty()) {
@@ -155,33 +163,33 @@ final class OllamaRequests {
         return messages;
     }
 
-    private static void writeOptions(@Nullable JsonFields given, ObjectNode written) {
+    private static void writeOptions(@Nullable JsonFields given, ObjectNode translated) {
         JsonFields options = given == null ? new JsonFields(Json.object()) : given;
-        UnsupportedParameters.refuseSamplers(options, "options.");
-        DEFAULTS.forEach(written::put);
-        options.copy(SamplingReader.NAMES, written);
-        options.copy(List.of("stop"), written);
+        UnsupportedParameters.rejectSamplers(options, "options.");
+        DEFAULTS.forEach(translated::put);
+        options.copy(SamplingReader.NAMES, translated);
+        options.copy(List.of("stop"), translated);
         if (SamplingReader.PENALTY_WINDOW.stream().noneMatch(options::has)) {
-            written.put("repeat_last_n", 64);
+            translated.put("repeat_last_n", 64);
         }
-        long most =
-                options.whole("num_predict", "options.num_predict", -2, Integer.MAX_VALUE)
+        long maxTokens =
+                options.integer("num_predict", "options.num_predict", -2, Integer.MAX_VALUE)
                         .orElse(-1);
-        if (most > 0) {
-            written.put("max_tokens", most);
+        if (maxTokens > 0) {
+            translated.put("max_tokens", maxTokens);
         }
     }
 
-    private static void writeFormat(@Nullable JsonNode format, ObjectNode written) {
+    private static void writeFormat(@Nullable JsonNode format, ObjectNode translated) {
         if (format == null || (format.isString() && format.stringValue().isEmpty())) {
             return;
         }
-        ObjectNode wanted = written.putObject("response_format");
+        ObjectNode responseFormat = translated.putObject("response_format");
         if (format.isObject()) {
-            wanted.put("type", "json_schema");
-            wanted.putObject("json_schema").set("schema", format);
+            responseFormat.put("type", "json_schema");
+            responseFormat.putObject("json_schema").set("schema", format);
         } else if (format.isString() && format.stringValue().equals("json")) {
-            wanted.put("type", "json_object");
+            responseFormat.put("type", "json_object");
         } else {
             throw new InvalidRequestException(
                     "format", "format must be \"json\" or a JSON schema.");

@@ -12,43 +12,40 @@ import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * {@code POST /api/chat}, {@code /api/generate}, {@code /api/show} and {@code /api/pull}, as
- * Ollama's API has them.
+ * Serves Ollama's {@code POST /api/chat}, {@code /api/generate}, {@code /api/show} and {@code
+ * /api/pull}.
  */
 final class OllamaService extends JsonService {
-    /** What is asked. */
+    /** The endpoint that an instance serves. */
     enum Operation {
-        /** A conversation. */
         CHAT,
-        /** One prompt. */
         GENERATE,
-        /** What a model is. */
         SHOW,
-        /** That a model be fetched, which only those who publish can have done. */
+        /** Always an error: models enter a pool only by being published. */
         PULL
     }
 
     private final RandomGenerator random = new SecureRandom();
-    private final CompletionDispatcher answering;
-    private final Operation kind;
+    private final CompletionDispatcher dispatcher;
+    private final Operation operation;
 
-    OllamaService(CompletionDispatcher answering, Operation kind) {
-        this.answering = answering;
-        this.kind = kind;
+    OllamaService(CompletionDispatcher dispatcher, Operation operation) {
+        this.dispatcher = dispatcher;
+        this.operation = operation;
     }
 
-    /** Ollama takes JSON under any name; its users send it as curl does unless told otherwise. */
+    /** Ollama accepts JSON with any content type, and its users rely on curl's default. */
     @Override
-    boolean isJson(@Nullable MediaType type) {
+    boolean acceptsContentType(@Nullable MediaType type) {
         return true;
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
-            JsonFields fields = RequestBody.parse(whole.content().array());
-            ModelStatus model = OllamaModels.find(answering.runner().models(), name(fields));
-            return switch (kind) {
+            JsonFields fields = RequestBody.parse(httpRequest.content().array());
+            ModelStatus model = OllamaModels.find(dispatcher.runner().models(), modelName(fields));
+            return switch (operation) {
                 case SHOW -> OllamaModels.show(model);
                 case PULL ->
                         throw new InvalidRequestException(
@@ -57,13 +54,12 @@ final class OllamaService extends JsonService {
                                         .formatted(model.getName()));
                 case CHAT, GENERATE -> generate(fields, model, context);
             };
-        } catch (InvalidRequestException refused) {
-            return OllamaFormat.error(refused.problem());
+        } catch (InvalidRequestException invalid) {
+            return OllamaFormat.toErrorResponse(invalid.problem());
         }
     }
 
-    /** What a request calls its model. */
-    static String name(JsonFields fields) {
+    static String modelName(JsonFields fields) {
         String model = fields.text("model");
         String name = model == null || model.isEmpty() ? fields.text("name") : model;
         if (name == null || name.isEmpty()) {
@@ -75,23 +71,24 @@ final class OllamaService extends JsonService {
 
     private HttpResponse generate(
             JsonFields fields, ModelStatus model, ServiceRequestContext context) {
-        Time time = answering.runner().time();
-        if (OllamaRequests.onlyLoads(fields, kind == Operation.CHAT)) {
-            return new OllamaFormat(kind == Operation.CHAT, model.getName(), null, time)
-                    .loaded(OllamaRequests.unloads(fields));
+        Time time = dispatcher.runner().time();
+        if (OllamaRequests.isLoadOnly(fields, operation == Operation.CHAT)) {
+            return new OllamaFormat(operation == Operation.CHAT, model.getName(), null, time)
+                    .loadResponse(OllamaRequests.isUnload(fields));
         }
         OpenAiRequest request =
                 OllamaRequests.read(
                         fields,
-                        kind == Operation.CHAT,
+                        operation == Operation.CHAT,
                         model.getModelId(),
                         RequestIds.of(context),
                         random.nextLong(1, Long.MAX_VALUE));
         OllamaFormat format =
-                new OllamaFormat(kind == Operation.CHAT, model.getName(), request.calls(), time);
+                new OllamaFormat(
+                        operation == Operation.CHAT, model.getName(), request.callRules(), time);
         Caller caller = Callers.of(context);
-        return OllamaRequests.truncates(fields)
-                ? answering.startFitting(request, format, caller)
-                : answering.start(request, format, caller);
+        return OllamaRequests.allowsTruncation(fields)
+                ? dispatcher.startTruncating(request, format, caller)
+                : dispatcher.start(request, format, caller);
     }
 }

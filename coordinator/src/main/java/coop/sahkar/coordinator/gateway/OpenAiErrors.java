@@ -10,17 +10,20 @@ import coop.sahkar.proto.Problem;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Problems in OpenAI's shape: {@code {"error":{message,type,param,code}}}, and their statuses. */
+/**
+ * Formats errors as OpenAI does, {@code {"error":{message,type,param,code}}}, and maps them to HTTP
+ * statuses.
+ */
 final class OpenAiErrors {
-    /** Status, type and code of one kind of problem. */
+    /** The HTTP status, error type and error code for one kind of problem. */
     private record Mapping(int status, String type, @Nullable String code) {}
 
-    /** SDKs obey it. Without it, Claude Code shows a wrong key to us for minutes. */
+    /** SDKs obey this header. Without it, Claude Code retries an invalid key for minutes. */
     private static final String SHOULD_RETRY = "x-should-retry";
 
     private OpenAiErrors() {}
 
-    private static Mapping shape(Problem.Kind kind) {
+    private static Mapping mapping(Problem.Kind kind) {
         return switch (kind) {
             case INVALID_REQUEST -> new Mapping(400, "invalid_request_error", null);
             case MODEL_NOT_FOUND -> new Mapping(404, "invalid_request_error", "model_not_found");
@@ -39,15 +42,14 @@ final class OpenAiErrors {
         };
     }
 
-    /** The whole response for a problem. */
     static HttpResponse response(Problem problem) {
         return HttpResponse.of(headers(problem), HttpData.wrap(Json.bytes(json(problem))));
     }
 
-    /** Status and headers, with {@code Retry-After} where waiting helps. */
+    /** Returns the status and headers, with {@code Retry-After} for retryable problems. */
     static ResponseHeaders headers(Problem problem) {
         ResponseHeadersBuilder headers =
-                ResponseHeaders.builder(shape(problem.kind()).status())
+                ResponseHeaders.builder(mapping(problem.kind()).status())
                         .contentType(MediaType.JSON_UTF_8);
         if (problem.kind().retryable()) {
             int millis = Math.max(1_000, problem.retryAfterMillis());
@@ -58,14 +60,13 @@ final class OpenAiErrors {
         return headers.build();
     }
 
-    /** The body for a problem. */
+    /** Returns the error body for a problem. */
     static ObjectNode json(Problem problem) {
-        Mapping shape = shape(problem.kind());
+        Mapping mapping = mapping(problem.kind());
         String param = problem.kind() == Problem.Kind.MODEL_NOT_FOUND ? "model" : problem.field();
-        return json(problem.message(), shape.type(), param, shape.code());
+        return json(problem.message(), mapping.type(), param, mapping.code());
     }
 
-    /** A body from its parts. */
     static ObjectNode json(String message, String type, String param, @Nullable String code) {
         ObjectNode body = Json.object();
         ObjectNode error = body.putObject("error");
@@ -76,13 +77,13 @@ final class OpenAiErrors {
         return body;
     }
 
-    /** A refusal of what another key may do. */
+    /** Returns a 403 for an action that this API key may not perform. */
     static HttpResponse forbidden(String message, String param) {
         return Json.response(403, json(message, "permission_error", param, "forbidden"));
     }
 
-    /** A refusal for reasons of HTTP alone, such as a wrong method. */
-    static HttpResponse plain(int status, String message, @Nullable String code) {
+    /** Returns an HTTP-level error, such as a wrong method. */
+    static HttpResponse httpError(int status, String message, @Nullable String code) {
         String type = status < 500 ? "invalid_request_error" : "server_error";
         return Json.response(status, json(message, type, "", code));
     }

@@ -17,130 +17,137 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Answers as OpenAI's API writes them; streams are server-sent events. */
+/** Writes completions in OpenAI's format; streams are server-sent events. */
 final class OpenAiFormat implements ApiFormat {
     private static final HttpData DONE = HttpData.ofUtf8("data: [DONE]\n\n");
-    private static final byte[] DATA = "data: ".getBytes(StandardCharsets.UTF_8);
-    private static final byte[] END = "\n\n".getBytes(StandardCharsets.UTF_8);
+    private static final byte[] DATA_PREFIX = "data: ".getBytes(StandardCharsets.UTF_8);
+    private static final byte[] EVENT_END = "\n\n".getBytes(StandardCharsets.UTF_8);
 
-    private final int[] offsets;
+    private final int[] textOffsets;
     private final @Nullable CallRules rules;
-    private final @Nullable OutputParser[] readers;
-    private final boolean severalPrompts;
-    private final @Nullable ProgressEvents news;
+    private final @Nullable OutputParser[] parsers;
+    private final boolean multiplePrompts;
+    private final @Nullable ProgressEvents progressEvents;
     private final @Nullable PromptProgress progress;
-    private CompletionJson shape;
+    private CompletionJson completionJson;
 
     /**
-     * @param rules what is taken for a call of a function; null if nothing is
+     * Creates a format without progress events.
+     *
+     * @param rules how to recognize tool calls; null if there are no tools
      */
-    OpenAiFormat(CompletionJson shape, int choices, @Nullable CallRules rules) {
-        this(shape, choices, rules, false, null, null);
+    OpenAiFormat(CompletionJson completionJson, int choices, @Nullable CallRules rules) {
+        this(completionJson, choices, rules, false, null, null);
     }
 
     /**
-     * The same, where each choice may have a prompt of its own.
+     * Creates a format in which each choice may have its own prompt.
      *
-     * @param news what the reader hears beside the text; null for nothing
+     * @param progressEvents the source of progress events; null for none
      * @param progress reports prefill progress; null if the client did not ask for it
      */
     OpenAiFormat(
-            CompletionJson shape,
+            CompletionJson completionJson,
             int choices,
             @Nullable CallRules rules,
-            boolean severalPrompts,
-            @Nullable ProgressEvents news,
+            boolean multiplePrompts,
+            @Nullable ProgressEvents progressEvents,
             @Nullable PromptProgress progress) {
-        this.news = news;
+        this.progressEvents = progressEvents;
         this.progress = progress;
-        this.severalPrompts = severalPrompts;
-        this.shape = shape;
-        this.offsets = new int[choices];
+        this.multiplePrompts = multiplePrompts;
+        this.completionJson = completionJson;
+        this.textOffsets = new int[choices];
         this.rules = rules;
-        this.readers = new OutputParser[choices];
+        this.parsers = new OutputParser[choices];
     }
 
     @Override
-    public void started(Started started) {
-        shape = shape.by(started.getModelId());
-        for (int i = 0; shape.chat() && i < readers.length; i++) {
-            readers[i] = readers[i] == null ? OutputParser.of(started, rules) : readers[i];
+    public void onStarted(Started started) {
+        completionJson = completionJson.withModel(started.getModelId());
+        for (int i = 0; completionJson.chat() && i < parsers.length; i++) {
+            parsers[i] = parsers[i] == null ? OutputParser.of(started, rules) : parsers[i];
         }
     }
 
     @Override
-    public boolean severalPrompts() {
-        return severalPrompts;
+    public boolean hasMultiplePrompts() {
+        return multiplePrompts;
     }
 
     @Override
-    public MediaType streamType() {
+    public MediaType streamContentType() {
         return MediaType.EVENT_STREAM;
     }
 
     @Override
-    public HttpData ping(String why) {
-        return news == null ? ApiFormat.comment(why) : news.waits(why);
+    public HttpData ping(String reason) {
+        return progressEvents == null
+                ? ApiFormat.pingComment(reason)
+                : progressEvents.waitingEvent(reason);
     }
 
     @Override
-    public void begun(AdmissionController.Applicant run) {
-        if (news != null) {
-            news.begun(run);
+    public void onRunBegin(AdmissionController.Applicant run) {
+        if (progressEvents != null) {
+            progressEvents.onRunBegin(run);
         }
     }
 
     @Override
-    public GatewayTimeouts patience(GatewayTimeouts usual) {
-        return news == null ? usual : ProgressEvents.eager(usual);
+    public GatewayTimeouts timeouts(GatewayTimeouts defaults) {
+        return progressEvents == null ? defaults : ProgressEvents.withFastPings(defaults);
     }
 
     @Override
-    public List<HttpData> news(GenerationEvent event) {
-        List<HttpData> all = new ArrayList<>(news == null ? List.of() : news.of(event));
-        ObjectNode read = progress == null ? null : progress.of(event);
-        if (read != null) {
-            all.add(event(shape.progressChunk(read)));
+    public List<HttpData> progressEvents(GenerationEvent event) {
+        List<HttpData> events =
+                new ArrayList<>(
+                        progressEvents == null ? List.of() : progressEvents.eventsFor(event));
+        ObjectNode progressJson = progress == null ? null : progress.toJson(event);
+        if (progressJson != null) {
+            events.add(event(completionJson.progressChunk(progressJson)));
         }
-        return all;
+        return events;
     }
 
     @Override
-    public List<HttpData> opening(int choice) {
-        return shape.chat() ? List.of(event(shape.roleChunk(choice))) : List.of();
+    public List<HttpData> startEvents(int choice) {
+        return completionJson.chat() ? List.of(event(completionJson.roleChunk(choice))) : List.of();
     }
 
     @Override
-    public List<HttpData> piece(int choice, Delta delta) {
+    public List<HttpData> deltaEvents(int choice, Delta delta) {
         if (delta.getText().isEmpty() && delta.getChancesCount() == 0) {
             return List.of();
         }
-        ObjectNode logprobs = Logprobs.of(shape.chat(), delta.getChancesList(), offsets[choice]);
-        offsets[choice] += Logprobs.chars(delta.getChancesList());
-        OutputParser reader = readers[choice];
-        if (reader == null) {
-            return List.of(event(shape.textChunk(choice, delta.getText(), logprobs)));
+        ObjectNode logprobs =
+                Logprobs.of(completionJson.chat(), delta.getChancesList(), textOffsets[choice]);
+        textOffsets[choice] += Logprobs.textLength(delta.getChancesList());
+        OutputParser parser = parsers[choice];
+        if (parser == null) {
+            return List.of(event(completionJson.textChunk(choice, delta.getText(), logprobs)));
         }
-        List<ObjectNode> chunks = chunks(choice, reader.read(delta.getText()));
+        List<ObjectNode> chunks = chunks(choice, parser.parse(delta.getText()));
         if (logprobs != null) {
-            chunks.addFirst(shape.textChunk(choice, "", logprobs));
+            chunks.addFirst(completionJson.textChunk(choice, "", logprobs));
         }
         return chunks.stream().map(OpenAiFormat::event).toList();
     }
 
-    private List<ObjectNode> chunks(int choice, OutputParser.Chunk more) {
+    private List<ObjectNode> chunks(int choice, OutputParser.Chunk parsed) {
         List<ObjectNode> chunks = new ArrayList<>();
-        if (!more.thought().isEmpty()) {
-            chunks.add(shape.thoughtChunk(choice, more.thought()));
+        if (!parsed.reasoning().isEmpty()) {
+            chunks.add(completionJson.reasoningChunk(choice, parsed.reasoning()));
         }
-        for (CallReader.Part part : more.parts()) {
+        for (CallReader.Part part : parsed.parts()) {
             switch (part) {
                 case CallReader.Part.Text(String text) ->
-                        chunks.add(shape.textChunk(choice, text, null));
-                case CallReader.Part.Begun(int number, String name) ->
-                        chunks.add(shape.callChunk(choice, number, name));
-                case CallReader.Part.Arguments(int number, String arguments) ->
-                        chunks.add(shape.argumentsChunk(choice, number, arguments));
+                        chunks.add(completionJson.textChunk(choice, text, null));
+                case CallReader.Part.Begun(int callIndex, String name) ->
+                        chunks.add(completionJson.toolCallChunk(choice, callIndex, name));
+                case CallReader.Part.Arguments(int callIndex, String arguments) ->
+                        chunks.add(completionJson.argumentsChunk(choice, callIndex, arguments));
                 case CallReader.Part.Ended _ -> {}
             }
         }
@@ -148,53 +155,59 @@ final class OpenAiFormat implements ApiFormat {
     }
 
     @Override
-    public List<HttpData> ended(int choice, Finished finished) {
-        OutputParser reader = readers[choice];
-        List<ObjectNode> chunks = reader == null ? new ArrayList<>() : chunks(choice, reader.end());
-        chunks.add(shape.finishChunk(choice, finished, reader != null && reader.calls() > 0));
+    public List<HttpData> finishEvents(int choice, Finished finished) {
+        OutputParser parser = parsers[choice];
+        List<ObjectNode> chunks = parser == null ? new ArrayList<>() : chunks(choice, parser.end());
+        chunks.add(
+                completionJson.finishChunk(
+                        choice, finished, parser != null && parser.toolCallCount() > 0));
         return chunks.stream().map(OpenAiFormat::event).toList();
     }
 
     @Override
-    public List<HttpData> closing(Finished total) {
-        return shape.includeUsage() ? List.of(event(shape.usageChunk(total)), DONE) : List.of(DONE);
+    public List<HttpData> endEvents(Finished total) {
+        return completionJson.includeUsage()
+                ? List.of(event(completionJson.usageChunk(total)), DONE)
+                : List.of(DONE);
     }
 
     @Override
-    public HttpData broken(Problem problem) {
+    public HttpData errorEvent(Problem problem) {
         return event(OpenAiErrors.json(problem));
     }
 
     @Override
-    public HttpData whole(List<Choice> choices, Finished total) {
+    public HttpData responseBody(List<Choice> choices, Finished total) {
         List<ObjectNode> parts = new ArrayList<>();
         for (int i = 0; i < choices.size(); i++) {
             Choice choice = choices.get(i);
-            var chances =
+            var tokenLogprobs =
                     choice.deltas().stream().flatMap(d -> d.getChancesList().stream()).toList();
-            ObjectNode logprobs = Logprobs.of(shape.chat(), chances, 0);
-            CalledFunctions answer = new CalledFunctions();
-            String thought = read(readers[i], choice.text(), answer);
-            parts.add(shape.wholeChoice(i, answer, thought, choice.finished(), logprobs));
+            ObjectNode logprobs = Logprobs.of(completionJson.chat(), tokenLogprobs, 0);
+            CalledFunctions output = new CalledFunctions();
+            String reasoning = parseAll(parsers[i], choice.text(), output);
+            parts.add(
+                    completionJson.responseChoice(
+                            i, output, reasoning, choice.finished(), logprobs));
         }
-        return HttpData.wrap(Json.bytes(shape.whole(parts, total)));
+        return HttpData.wrap(Json.bytes(completionJson.response(parts, total)));
     }
 
-    /** Reads a whole answer; gives what stood before it as thoughts. */
-    static String read(@Nullable OutputParser reader, String text, CalledFunctions answer) {
-        if (reader == null) {
-            answer.add(new CallReader.Part.Text(text));
+    /** Parses a complete output, collects its text and tool calls, and returns its reasoning. */
+    static String parseAll(@Nullable OutputParser parser, String text, CalledFunctions output) {
+        if (parser == null) {
+            output.add(new CallReader.Part.Text(text));
             return "";
         }
-        OutputParser.Chunk most = reader.read(text);
-        OutputParser.Chunk rest = reader.end();
-        most.parts().forEach(answer::add);
-        rest.parts().forEach(answer::add);
-        return most.thought() + rest.thought();
+        OutputParser.Chunk first = parser.parse(text);
+        OutputParser.Chunk rest = parser.end();
+        first.parts().forEach(output::add);
+        rest.parts().forEach(output::add);
+        return first.reasoning() + rest.reasoning();
     }
 
     @Override
-    public HttpResponse refused(Problem problem) {
+    public HttpResponse errorResponse(Problem problem) {
         return OpenAiErrors.response(problem);
     }
 
@@ -202,12 +215,12 @@ final class OpenAiFormat implements ApiFormat {
         return event(Json.bytes(json));
     }
 
-    /** JSON as a server-sent event. */
+    /** Frames JSON as a server-sent event. */
     static HttpData event(byte[] body) {
-        byte[] frame = new byte[DATA.length + body.length + END.length];
-        System.arraycopy(DATA, 0, frame, 0, DATA.length);
-        System.arraycopy(body, 0, frame, DATA.length, body.length);
-        System.arraycopy(END, 0, frame, DATA.length + body.length, END.length);
+        byte[] frame = new byte[DATA_PREFIX.length + body.length + EVENT_END.length];
+        System.arraycopy(DATA_PREFIX, 0, frame, 0, DATA_PREFIX.length);
+        System.arraycopy(body, 0, frame, DATA_PREFIX.length, body.length);
+        System.arraycopy(EVENT_END, 0, frame, DATA_PREFIX.length + body.length, EVENT_END.length);
         return HttpData.wrap(frame);
     }
 }

@@ -16,18 +16,18 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
 /**
- * A request to {@code /v1/chat/completions} or {@code /v1/completions}, read and checked. Unknown
- * fields are ignored, known ones that cannot be honoured are refused by name.
+ * A parsed and validated request to {@code /v1/chat/completions} or {@code /v1/completions}.
+ * Unknown fields are ignored; known but unsupported ones are rejected by name.
  *
  * @param generate what to generate
- * @param chat whether it is a chat
- * @param stream whether the answer is a stream of events
+ * @param chat whether it is a chat completion
+ * @param stream whether the response is streamed
  * @param includeUsage whether the stream ends with the token counts
- * @param choices how many answers are wanted
- * @param calls what is taken for a call of a function in the answers; null if nothing is
- * @param adjusted names of parameters that have less effect than asked for, or none
- * @param prompts what else is to be gone on from, and whether prompts are told once more
- * @param progress whether the stream tells how much of the prompt is read
+ * @param choices the number of completions
+ * @param callRules how to recognize tool calls in the output; null if there are no tools
+ * @param adjusted the parameters that are ignored or only partly honored
+ * @param prompts any further prompts, and the echo and suffix settings
+ * @param progress whether the stream reports prefill progress
  */
 record OpenAiRequest(
         GenerateRequest generate,
@@ -35,7 +35,7 @@ record OpenAiRequest(
         boolean stream,
         boolean includeUsage,
         int choices,
-        @Nullable CallRules calls,
+        @Nullable CallRules callRules,
         List<String> adjusted,
         Prompts prompts,
         boolean progress) {
@@ -44,170 +44,182 @@ record OpenAiRequest(
             new ToolReader.Tools(List.of(), List.of(), true);
 
     /**
-     * Reads and checks a request.
+     * Parses and validates a request.
      *
-     * @param chat which of the two endpoints it came to
-     * @param requestId its name
-     * @param drawnSeed a random number, the seed if the request has none
-     * @throws InvalidRequestException for the first fault found
+     * @param chat true for the chat endpoint
+     * @param requestId the request's id
+     * @param randomSeed the seed to use if the request has none
+     * @throws InvalidRequestException for the first error found
      */
-    static OpenAiRequest checked(
-            JsonFields fields, boolean chat, String requestId, long drawnSeed) {
-        return checked(fields, chat, requestId, drawnSeed, false);
+    static OpenAiRequest validated(
+            JsonFields fields, boolean chat, String requestId, long randomSeed) {
+        return validated(fields, chat, requestId, randomSeed, false);
     }
 
     /**
-     * Reads and checks a request.
+     * Parses and validates a request.
      *
-     * @param truncates whether {@link ContextTruncator} follows, so that the input may exceed the
-     *     size limits
+     * @param willTruncate whether {@link ContextTruncator} runs afterwards, so that the input may
+     *     exceed the size limits
      */
-    static OpenAiRequest checked(
-            JsonFields fields, boolean chat, String requestId, long drawnSeed, boolean truncates) {
-        OpenAiRequest request = read(fields, chat, requestId, drawnSeed);
-        if (request.prompts().gap() == null) {
-            (truncates ? request.withInput(Truncation.withoutText(request.generate())) : request)
-                    .checked();
+    static OpenAiRequest validated(
+            JsonFields fields,
+            boolean chat,
+            String requestId,
+            long randomSeed,
+            boolean willTruncate) {
+        OpenAiRequest request = read(fields, chat, requestId, randomSeed);
+        if (request.prompts().fillInMiddle() == null) {
+            (willTruncate ? request.withInput(Truncation.withoutText(request.generate())) : request)
+                    .validated();
         }
         return request;
     }
 
-    private OpenAiRequest checked() {
+    private OpenAiRequest validated() {
         for (int i = 0; i <= prompts.others().size(); i++) {
-            Problem wrong = RequestRules.check(generate(i));
-            if (wrong != null) {
-                throw new InvalidRequestException(wrong);
+            Problem problem = RequestRules.check(generate(i));
+            if (problem != null) {
+                throw new InvalidRequestException(problem);
             }
         }
         return this;
     }
 
     /**
-     * What to generate for one of the answers: each has a seed of its own, the first the request's.
-     * With several prompts there is one answer for each.
+     * Returns the generation request for one choice. With several prompts, each has one choice.
+     * Otherwise each choice gets its own seed, starting with the request's.
      */
     GenerateRequest generate(int choice) {
         if (!prompts.others().isEmpty()) {
             return choice == 0 ? generate : prompts.others().get(choice - 1);
         }
-        GenerateRequest.Builder one = generate.toBuilder();
-        one.getSamplingBuilder().setSeed(generate.getSampling().getSeed() + choice);
-        return one.build();
+        GenerateRequest.Builder single = generate.toBuilder();
+        single.getSamplingBuilder().setSeed(generate.getSampling().getSeed() + choice);
+        return single.build();
     }
 
     private OpenAiRequest with(GenerateRequest other, List<String> names, Prompts changed) {
         return new OpenAiRequest(
-                other, chat, stream, includeUsage, choices, calls, names, changed, progress);
+                other, chat, stream, includeUsage, choices, callRules, names, changed, progress);
     }
 
-    /** The same, behind what its reader has from another coordinator. */
-    OpenAiRequest goingOn(Resume resume) {
+    /** Returns a copy that resumes after what the client received from another coordinator. */
+    OpenAiRequest withResume(Resume resume) {
         return with(generate.toBuilder().setResume(resume).build(), adjusted, prompts);
     }
 
-    /** The same with further parameters that have no effect. */
-    OpenAiRequest adjusting(List<String> names) {
+    /** Returns a copy that reports further parameters as adjusted. */
+    OpenAiRequest withAdjusted(List<String> names) {
         List<String> all = new ArrayList<>(adjusted);
         all.addAll(names);
         return with(generate, all, prompts);
     }
 
-    /** The same, of whose parameters without effect only those are told that were sent. */
-    OpenAiRequest tellingOf(Predicate<String> sent) {
+    /** Returns a copy that reports only those adjusted parameters that the client sent. */
+    OpenAiRequest filterAdjusted(Predicate<String> sent) {
         return with(generate, adjusted.stream().filter(sent).distinct().toList(), prompts);
     }
 
     /**
-     * The same for a model by its id.
+     * Returns a copy with the resolved model id.
      *
-     * @param model empty to leave it as it is
+     * @param model empty to keep the current name
      */
-    OpenAiRequest of(String model) {
-        return model.isEmpty() ? this : each(one -> one.toBuilder().setModel(model).build());
+    OpenAiRequest withModel(String model) {
+        return model.isEmpty()
+                ? this
+                : mapPrompts(single -> single.toBuilder().setModel(model).build());
     }
 
-    /** The same with something changed for each prompt. */
-    private OpenAiRequest each(UnaryOperator<GenerateRequest> change) {
+    /** Returns a copy with a change applied to every prompt's request. */
+    private OpenAiRequest mapPrompts(UnaryOperator<GenerateRequest> change) {
         List<GenerateRequest> others = prompts.others().stream().map(change).toList();
-        return with(change.apply(generate), adjusted, prompts.with(others));
+        return with(change.apply(generate), adjusted, prompts.withOthers(others));
     }
 
-    /** The same with prompts that are told before their answers. */
-    OpenAiRequest telling(List<GenerateRequest> all, List<Echo> told) {
-        return with(all.getFirst(), adjusted, prompts.telling(all.subList(1, all.size()), told));
+    /** Returns a copy whose prompts are echoed before their completions. */
+    OpenAiRequest withEchoes(List<GenerateRequest> all, List<Echo> echoes) {
+        return with(
+                all.getFirst(), adjusted, prompts.withEchoes(all.subList(1, all.size()), echoes));
     }
 
-    /** The same with prompts that say what is to be filled in; checked now. */
-    OpenAiRequest filled(List<GenerateRequest> all) {
+    /** Returns a validated copy with fill-in-the-middle prompts. */
+    OpenAiRequest withInfillPrompts(List<GenerateRequest> all) {
         List<GenerateRequest> others = all.subList(1, all.size());
         return with(all.getFirst(), adjusted, new Prompts(others, false, List.of(), false, null))
-                .checked();
+                .validated();
     }
 
-    /** Hears of one of the answers, and of its prompt where that is told, too. */
-    GenerationListener hearing(int choice, GenerationListener reader) {
-        return prompts.hearing(choice, reader);
+    /** Wraps a choice's listener to apply {@code echo} and {@code max_tokens: 0}. */
+    GenerationListener wrapListener(int choice, GenerationListener listener) {
+        return prompts.wrapListener(choice, listener);
     }
 
-    /** The same with another prompt or chat. */
+    /** Returns a copy with another prompt or chat. */
     OpenAiRequest withInput(GenerateRequest other) {
         return with(other, adjusted, prompts);
     }
 
-    /** The same with another prefix and suffix to fill in between. */
-    OpenAiRequest withInput(GenerateRequest other, FillInMiddle gap) {
-        return with(other, adjusted, new Prompts(prompts.others(), false, List.of(), false, gap));
+    /** Returns a copy with another fill-in-the-middle prefix and suffix. */
+    OpenAiRequest withInput(GenerateRequest other, FillInMiddle fillInMiddle) {
+        return with(
+                other,
+                adjusted,
+                new Prompts(prompts.others(), false, List.of(), false, fillInMiddle));
     }
 
-    /** The same, with an answer no longer than the model's context. */
-    OpenAiRequest fitted(int contextLength) {
-        GenerateRequest fitted = RequestRules.fitted(generate, contextLength);
-        return fitted.equals(generate)
+    /** Returns a copy with {@code max_tokens} clamped to the model's context. */
+    OpenAiRequest clampToContext(int contextLength) {
+        GenerateRequest clamped = RequestRules.clampToContext(generate, contextLength);
+        return clamped.equals(generate)
                 ? this
-                : each(one -> RequestRules.fitted(one, contextLength))
-                        .adjusting(List.of("max_tokens"));
+                : mapPrompts(single -> RequestRules.clampToContext(single, contextLength))
+                        .withAdjusted(List.of("max_tokens"));
     }
 
     private static OpenAiRequest read(
-            JsonFields fields, boolean chat, String requestId, long drawnSeed) {
+            JsonFields fields, boolean chat, String requestId, long randomSeed) {
         String model = fields.text("model", "");
-        List<String> hints = UnsupportedParameters.check(fields, chat);
-        hints.addAll(fields.repaired());
+        List<String> adjustedFields = UnsupportedParameters.check(fields, chat);
+        adjustedFields.addAll(fields.repaired());
         GenerateRequest.Builder generate =
                 GenerateRequest.newBuilder().setModel(model).setRequestId(requestId);
         ToolReader.Tools tools = chat ? ToolReader.read(fields) : NO_TOOLS;
         List<Consumer<GenerateRequest.Builder>> prompts = List.of();
         if (chat) {
             HistoryRepairs repairs = new HistoryRepairs();
-            Chat.Builder said = new ChatReader(repairs).read(fields.get("messages")).toBuilder();
-            if (repairs.any()) {
-                hints.add("messages");
+            Chat.Builder chatBuilder =
+                    new ChatReader(repairs).read(fields.get("messages")).toBuilder();
+            if (repairs.anyRepaired()) {
+                adjustedFields.add("messages");
             }
-            if (ToolReader.isLacking(fields)) {
-                hints.add("tools");
+            if (ToolReader.hasDroppedTools(fields)) {
+                adjustedFields.add("tools");
             }
-            TemplateKwargs.write(fields, said);
-            generate.setChat(said.addAllTools(tools.toWire()));
-            generate.setPrediction(prediction(fields.inner("prediction")));
+            TemplateKwargs.apply(fields, chatBuilder);
+            generate.setChat(chatBuilder.addAllTools(tools.toWire()));
+            generate.setPrediction(prediction(fields.nested("prediction")));
         } else {
             prompts = Prompts.read(fields.get("prompt"));
             prompts.getFirst().accept(generate);
         }
         String grammar =
-                tools.grammar(ResponseFormat.of(fields, !tools.offered().isEmpty(), hints));
+                tools.grammar(
+                        ResponseFormat.of(fields, !tools.offered().isEmpty(), adjustedFields));
         if (chat && AssistantPrefill.read(fields, generate.getChat(), grammar)) {
             generate.getChatBuilder().setContinuesLast(true);
         }
         generate.setSampling(
-                SamplingReader.read(fields, drawnSeed, hints).toBuilder()
-                        .setChances(chances(fields, chat))
+                SamplingReader.read(fields, randomSeed, adjustedFields).toBuilder()
+                        .setChances(logprobCount(fields, chat))
                         .setGrammar(grammar));
         generate.setMaxTokens(maxTokens(fields, chat));
         generate.setWithoutDrafts(fields.flag("without_drafts"));
         readStop(fields.get("stop"), generate);
-        checkUnused(fields);
+        checkIgnoredFields(fields);
         boolean stream = fields.flag("stream");
-        int choices = (int) fields.whole("n", 1, GatewayLimits.MAX_CHOICES).orElse(1);
+        int choices = (int) fields.integer("n", 1, GatewayLimits.MAX_CHOICES).orElse(1);
         if (prompts.size() > 1 && choices > 1) {
             throw new InvalidRequestException("n", "n must be 1 where there are several prompts.");
         }
@@ -218,25 +230,25 @@ record OpenAiRequest(
                 includeUsage(fields),
                 Math.max(choices, prompts.size()),
                 tools.rules(),
-                hints,
+                adjustedFields,
                 chat ? Prompts.NONE : Prompts.of(prompts, generate, fields),
                 stream && fields.flag("return_progress"));
     }
 
-    /** 0: none; n: the chosen token's and those of the n - 1 likeliest. */
-    private static int chances(JsonFields fields, boolean chat) {
-        if (!chat && fields.has("n_probs")) { // as llama-server has it
-            long likeliest = fields.whole("n_probs", 0, Limits.MAX_TOP_CHANCES).orElse(0);
-            return likeliest == 0 ? 0 : 1 + (int) likeliest;
+    /** Returns 0 for no logprobs, or n for the sampled token's plus the top n - 1. */
+    private static int logprobCount(JsonFields fields, boolean chat) {
+        if (!chat && fields.has("n_probs")) { // llama-server's field
+            long topCount = fields.integer("n_probs", 0, Limits.MAX_TOP_CHANCES).orElse(0);
+            return topCount == 0 ? 0 : 1 + (int) topCount;
         }
         if (!chat) {
             JsonNode count = fields.get("logprobs");
             boolean off = count == null || (count.isBoolean() && !count.booleanValue());
             return off
                     ? 0
-                    : 1 + (int) fields.whole("logprobs", 0, Limits.MAX_TOP_CHANCES).orElse(0);
+                    : 1 + (int) fields.integer("logprobs", 0, Limits.MAX_TOP_CHANCES).orElse(0);
         }
-        OptionalLong top = fields.whole("top_logprobs", 0, Limits.MAX_TOP_CHANCES);
+        OptionalLong top = fields.integer("top_logprobs", 0, Limits.MAX_TOP_CHANCES);
         if (fields.flag("logprobs")) {
             return 1 + (int) top.orElse(0);
         }
@@ -247,7 +259,7 @@ record OpenAiRequest(
         return 0;
     }
 
-    /** What the caller thinks that the answer will be, for the most part. */
+    /** Reads the predicted output: text that the caller expects most of the response to match. */
     private static String prediction(@Nullable JsonFields prediction) {
         if (prediction == null) {
             return "";
@@ -260,27 +272,27 @@ record OpenAiRequest(
     }
 
     /**
-     * 0 for no bound, which some clients write as -1 or -2. A plain prompt may want no token: one
-     * is made all the same, and not told.
+     * Returns 0 for no limit, which some clients send as -1 or -2. If a plain prompt asks for zero
+     * tokens, one is generated and then suppressed.
      */
     private static int maxTokens(JsonFields fields, boolean chat) {
         String newer = "max_completion_tokens";
-        String older = fields.has("n_predict") ? "n_predict" : "max_tokens"; // llama-server's word
+        String older = fields.has("n_predict") ? "n_predict" : "max_tokens"; // llama-server's field
         String name = fields.has(newer) ? newer : older;
-        long most =
-                fields.whole(name, name.equals("n_predict") ? -2 : -1, Integer.MAX_VALUE)
+        long requested =
+                fields.integer(name, name.equals("n_predict") ? -2 : -1, Integer.MAX_VALUE)
                         .orElse(-1);
-        if (most == 0 && !chat) {
+        if (requested == 0 && !chat) {
             return 1;
         }
-        if (most == 0) {
+        if (requested == 0) {
             throw new InvalidRequestException(
                     name, name + " must be at least 1; -1 stands for no bound.");
         }
-        return Math.clamp(most, 0, Limits.MAX_POSITIONS);
+        return Math.clamp(requested, 0, Limits.MAX_POSITIONS);
     }
 
-    /** Forms that were left empty ask for nothing. */
+    /** Ignores empty stop strings, which come from blank form fields. */
     private static void readStop(@Nullable JsonNode stop, GenerateRequest.Builder generate) {
         if (stop == null) {
             return;
@@ -291,23 +303,23 @@ record OpenAiRequest(
                     "stop must be a string or an array of at most %d strings."
                             .formatted(Limits.MAX_STOPS));
         }
-        for (JsonNode one : stop.isString() ? List.of(stop) : stop.values()) {
-            String text = JsonFields.text(one, "stop");
+        for (JsonNode single : stop.isString() ? List.of(stop) : stop.values()) {
+            String text = JsonFields.text(single, "stop");
             if (!text.isEmpty()) {
                 generate.addStop(text);
             }
         }
     }
 
-    /** What changes nothing here, but must be of the right type all the same. */
-    private static void checkUnused(JsonFields fields) {
+    /** Type-checks fields that have no effect here. */
+    private static void checkIgnoredFields(JsonFields fields) {
         fields.text("user");
-        fields.inner("metadata");
+        fields.nested("metadata");
     }
 
-    /** Of a whole answer they say nothing; some tools send them all the same. */
+    /** Some clients send {@code stream_options} without streaming; it then has no effect. */
     private static boolean includeUsage(JsonFields fields) {
-        JsonFields options = fields.inner("stream_options");
+        JsonFields options = fields.nested("stream_options");
         if (options == null) {
             return false;
         }

@@ -20,36 +20,49 @@ import java.util.function.Supplier;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Keys, for whoever has one; and what operators alone may do. */
+/** The HTTP endpoints for managing API keys, open to key holders, and for operator-only actions. */
 final class OperatorRoutes {
-    /** More than any notice may be, so that the desk says what fits. */
-    private static final long MOST_SECONDS = 100L * 365 * 24 * 60 * 60;
+    /**
+     * Deliberately above the longest notice period, so that the account service applies the real
+     * limit.
+     */
+    private static final long MAX_NOTICE_SECONDS = 100L * 365 * 24 * 60 * 60;
 
-    private final AccountService desk;
-    private final Supplier<PoolStatus> pool;
+    private final AccountService accounts;
+    private final Supplier<PoolStatus> poolStatus;
 
     /**
-     * @param pool how it fares now
+     * Creates the endpoints.
+     *
+     * @param poolStatus supplies the current pool status
      */
-    OperatorRoutes(AccountService desk, Supplier<PoolStatus> pool) {
-        this.desk = desk;
-        this.pool = pool;
+    OperatorRoutes(AccountService accounts, Supplier<PoolStatus> poolStatus) {
+        this.accounts = accounts;
+        this.poolStatus = poolStatus;
     }
 
-    /** By path. */
+    /** Returns the services by path. */
     Map<String, HttpService> services() {
         return Map.of(
                 "/v1/keys",
                 new AdminEndpoint(
-                        Map.of(HttpMethod.GET, this::keys, HttpMethod.POST, this::createKey)),
+                        Map.of(HttpMethod.GET, this::listKeys, HttpMethod.POST, this::createKey)),
                 "/v1/keys/{id}",
                 new AdminEndpoint(Map.of(HttpMethod.DELETE, this::revokeKey)),
                 "/v1/policy/settings",
                 new AdminEndpoint(
-                        Map.of(HttpMethod.GET, this::settings, HttpMethod.POST, this::change)),
+                        Map.of(
+                                HttpMethod.GET,
+                                this::settings,
+                                HttpMethod.POST,
+                                this::changeSettings)),
                 "/v1/models/{id}/withdrawal",
                 new AdminEndpoint(
-                        Map.of(HttpMethod.POST, this::withdraw, HttpMethod.DELETE, this::keep)),
+                        Map.of(
+                                HttpMethod.POST,
+                                this::withdraw,
+                                HttpMethod.DELETE,
+                                this::cancelWithdrawal)),
                 "/v1/workers/{id}",
                 new AdminEndpoint(Map.of(HttpMethod.DELETE, this::forget)),
                 "/v1/workers/{id}/exclusion",
@@ -59,56 +72,58 @@ final class OperatorRoutes {
                 new AdminEndpoint(Map.of(HttpMethod.GET, this::backup)));
     }
 
-    private HttpResponse keys(AdminRequest asked) {
+    private HttpResponse listKeys(AdminRequest request) {
         ObjectNode json = Json.object().put("object", "list");
         ArrayNode data = json.putArray("data");
-        desk.keys(asked.caller()).forEach(listed -> data.add(key(listed)));
+        accounts.listKeys(request.caller()).forEach(listing -> data.add(key(listing)));
         return Json.response(200, json);
     }
 
-    private HttpResponse createKey(AdminRequest asked) {
-        JsonFields body = asked.body();
-        AccountService.CreatedKey made =
-                desk.create(
-                        asked.caller(),
+    private HttpResponse createKey(AdminRequest request) {
+        JsonFields body = request.body();
+        AccountService.CreatedKey created =
+                accounts.createKey(
+                        request.caller(),
                         body.text("account", ""),
                         body.text("role", ""),
                         body.text("tier", ""),
                         body.text("label", ""));
-        return Json.response(200, key(made.listed()).put("secret", made.secret()));
+        return Json.response(200, key(created.listing()).put("secret", created.secret()));
     }
 
-    private HttpResponse revokeKey(AdminRequest asked) {
-        return Json.response(200, key(desk.revoke(asked.caller(), asked.named("id"))));
+    private HttpResponse revokeKey(AdminRequest request) {
+        return Json.response(200, key(accounts.revoke(request.caller(), request.pathParam("id"))));
     }
 
-    private static ObjectNode key(AccountService.KeyListing listed) {
-        ObjectNode json = Json.object().put("object", "key").put("id", listed.key().id());
-        json.put("account", listed.account().name());
-        json.put("role", listed.key().roleFor(listed.account()).word());
-        json.put("tier", listed.account().tier());
-        json.put("label", listed.key().label());
-        json.put("created_at", listed.key().createdAtMillis() / 1_000);
-        json.put("revoked_at", listed.key().good() ? null : listed.key().revokedAtMillis() / 1_000);
+    private static ObjectNode key(AccountService.KeyListing listing) {
+        ObjectNode json = Json.object().put("object", "key").put("id", listing.key().id());
+        json.put("account", listing.account().name());
+        json.put("role", listing.key().roleFor(listing.account()).label());
+        json.put("tier", listing.account().tier());
+        json.put("label", listing.key().label());
+        json.put("created_at", listing.key().createdAtMillis() / 1_000);
+        json.put(
+                "revoked_at",
+                listing.key().isActive() ? null : listing.key().revokedAtMillis() / 1_000);
         return json;
     }
 
-    private HttpResponse settings(AdminRequest asked) {
-        return settings(desk.latestPolicy());
+    private HttpResponse settings(AdminRequest request) {
+        return settings(accounts.latestPolicy());
     }
 
-    private HttpResponse change(AdminRequest asked) {
-        JsonFields body = asked.body();
+    private HttpResponse changeSettings(AdminRequest request) {
+        JsonFields body = request.body();
         return settings(
-                desk.change(
-                        asked.caller(),
-                        list(body.settings("settings")),
-                        list(body.settings("expected"))));
+                accounts.changePolicy(
+                        request.caller(),
+                        toSettings(body.settings("settings")),
+                        toSettings(body.settings("expected"))));
     }
 
-    private static List<Setting> list(Map<String, String> settings) {
+    private static List<Setting> toSettings(Map<String, String> settings) {
         return settings.entrySet().stream()
-                .map(one -> new Setting(one.getKey(), one.getValue()))
+                .map(entry -> new Setting(entry.getKey(), entry.getValue()))
                 .toList();
     }
 
@@ -119,49 +134,56 @@ final class OperatorRoutes {
         return Json.response(200, json);
     }
 
-    private HttpResponse withdraw(AdminRequest asked) {
-        OptionalLong seconds = asked.body().whole("in_seconds", 0, MOST_SECONDS);
+    private HttpResponse withdraw(AdminRequest request) {
+        OptionalLong seconds = request.body().integer("in_seconds", 0, MAX_NOTICE_SECONDS);
         OptionalLong millis =
                 seconds.isPresent()
                         ? OptionalLong.of(seconds.getAsLong() * 1_000)
                         : OptionalLong.empty();
-        return notice(desk.giveNotice(asked.caller(), asked.named("id"), millis));
+        return withdrawalResponse(
+                accounts.scheduleWithdrawal(request.caller(), request.pathParam("id"), millis));
     }
 
-    private HttpResponse keep(AdminRequest asked) {
-        return notice(desk.takeNoticeBack(asked.caller(), asked.named("id")));
+    private HttpResponse cancelWithdrawal(AdminRequest request) {
+        return withdrawalResponse(
+                accounts.cancelWithdrawal(request.caller(), request.pathParam("id")));
     }
 
-    private static HttpResponse notice(ModelRecord model) {
-        long gone = model.goneAtMillis();
+    private static HttpResponse withdrawalResponse(ModelRecord model) {
+        long withdrawAtMillis = model.withdrawnAtMillis();
         ObjectNode json = Json.object().put("object", "withdrawal").put("model", model.id());
-        return Json.response(200, json.put("withdrawn_at", gone == 0 ? null : gone / 1_000));
+        return Json.response(
+                200,
+                json.put("withdrawn_at", withdrawAtMillis == 0 ? null : withdrawAtMillis / 1_000));
     }
 
-    private HttpResponse exclude(AdminRequest asked) {
-        String worker = asked.named("id");
-        desk.assembly().exclude(asked.caller(), worker, asked.body().text("reason", ""));
-        return worker(worker, "excluded");
+    private HttpResponse exclude(AdminRequest request) {
+        String worker = request.pathParam("id");
+        accounts.assembly().exclude(request.caller(), worker, request.body().text("reason", ""));
+        return workerResponse(worker, "excluded");
     }
 
-    private HttpResponse readmit(AdminRequest asked) {
-        desk.assembly().readmit(asked.caller(), asked.named("id"));
-        return worker(asked.named("id"), "readmitted");
+    private HttpResponse readmit(AdminRequest request) {
+        accounts.assembly().readmit(request.caller(), request.pathParam("id"));
+        return workerResponse(request.pathParam("id"), "readmitted");
     }
 
-    private HttpResponse forget(AdminRequest asked) {
-        String worker = asked.named("id");
-        desk.assembly()
-                .forget(asked.caller(), worker, AccountsGrpcService.present(pool.get(), worker));
-        return worker(worker, "forgotten");
+    private HttpResponse forget(AdminRequest request) {
+        String worker = request.pathParam("id");
+        accounts.assembly()
+                .forget(
+                        request.caller(),
+                        worker,
+                        AccountsGrpcService.isOnline(poolStatus.get(), worker));
+        return workerResponse(worker, "forgotten");
     }
 
-    private static HttpResponse worker(String id, String now) {
-        return Json.response(200, Json.object().put("worker", id).put("now", now));
+    private static HttpResponse workerResponse(String id, String state) {
+        return Json.response(200, Json.object().put("worker", id).put("now", state));
     }
 
-    private HttpResponse backup(AdminRequest asked) {
-        byte[] file = desk.backup(asked.caller());
+    private HttpResponse backup(AdminRequest request) {
+        byte[] file = accounts.backup(request.caller());
         return HttpResponse.of(
                 ResponseHeaders.builder(200)
                         .contentType(MediaType.OCTET_STREAM)

@@ -11,177 +11,183 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tells what a model thinks from what it says, and that from calls of functions, as an answer
- * comes. Thoughts stand at its beginning only. Owned by whoever writes the answer.
+ * Incrementally splits a model's output into reasoning, text and tool calls. Reasoning can only
+ * come first. Confined to the writer of the response.
  *
  * <p>Some models call a tool without closing their reasoning, and others only draft a call there.
- * So reasoning is held back from a call on: it stays reasoning unless the response ends with the
- * call.
+ * So output is held back from the start of such a call: it counts as reasoning unless the response
+ * ends with the call.
  */
 final class OutputParser {
     /**
-     * What more of an answer came to.
+     * Newly parsed output.
      *
-     * @param thought may be empty
-     * @param parts what it says behind that
+     * @param reasoning the reasoning; may be empty
+     * @param parts the text and tool calls that follow it
      */
-    record Chunk(String thought, List<CallReader.Part> parts) {}
+    record Chunk(String reasoning, List<CallReader.Part> parts) {}
 
     private enum State {
-        /** Before anything that tells whether it thinks. */
-        BEGINNING,
-        /** Within thoughts. */
-        THINKING,
+        /** It is not known yet whether the output starts with reasoning. */
+        START,
+        /** Within reasoning. */
+        REASONING,
         /** Within reasoning, from the start of a tool call on. */
         CALL_IN_REASONING,
-        /** In the blanks behind thoughts, which are not told. */
-        BEHIND,
-        /** In what it says. */
-        SAYING
+        /** In the whitespace after reasoning, which is dropped. */
+        AFTER_REASONING,
+        /** In the text and tool calls. */
+        CONTENT
     }
 
     /** How the head writes the start of a tool call. */
     private static final String CALL_START = "<tool_call>\n{";
 
-    private final ThoughtMarks marks;
-    private final @Nullable CallReader calls;
+    private final ThoughtMarks reasoningTags;
+    private final @Nullable CallReader toolCallParser;
     private final Set<String> toolNames;
-    private final StringBuilder held = new StringBuilder();
+    private final StringBuilder pending = new StringBuilder();
     private State state;
-    private boolean thought;
+    private boolean hasReasoning;
 
     private OutputParser(Started started, @Nullable CallRules rules) {
-        this.marks = started.getThoughts();
-        this.calls = rules == null ? null : rules.reader(started);
+        this.reasoningTags = started.getThoughts();
+        this.toolCallParser = rules == null ? null : rules.reader(started);
         this.toolNames = rules == null ? Set.of() : rules.names();
-        state = marks.getEnd().isEmpty() ? State.SAYING : State.BEGINNING;
+        state = reasoningTags.getEnd().isEmpty() ? State.CONTENT : State.START;
     }
 
     /**
-     * Reads an answer that begins; null if all of it is text.
+     * Creates a parser for a starting generation; null if its output is all plain text.
      *
-     * @param rules what is taken for a call; null if nothing is
+     * @param rules how to recognize tool calls; null if there are no tools
      */
     static @Nullable OutputParser of(Started started, @Nullable CallRules rules) {
         return rules == null && !started.hasThoughts() ? null : new OutputParser(started, rules);
     }
 
-    /** The answer goes on; all of it is text where {@code reader} is null. */
-    static Chunk more(@Nullable OutputParser reader, String text) {
-        return reader == null ? new Chunk("", text(text)) : reader.read(text);
+    /** Parses more output; with a null parser, all of it is text. */
+    static Chunk parseOrText(@Nullable OutputParser parser, String text) {
+        return parser == null ? new Chunk("", textParts(text)) : parser.parse(text);
     }
 
-    private static List<CallReader.Part> text(String text) {
+    private static List<CallReader.Part> textParts(String text) {
         return text.isEmpty() ? List.of() : List.of(new CallReader.Part.Text(text));
     }
 
-    /** How many calls have begun. */
-    int calls() {
-        return calls == null ? 0 : calls.calls();
+    /** Returns the number of tool calls started so far. */
+    int toolCallCount() {
+        return toolCallParser == null ? 0 : toolCallParser.calls();
     }
 
-    /** The answer goes on. */
-    Chunk read(String text) {
-        if (state == State.SAYING) {
-            return new Chunk("", said(text));
+    /** Parses more output. */
+    Chunk parse(String text) {
+        if (state == State.CONTENT) {
+            return new Chunk("", parseContent(text));
         }
-        int searched = Math.max(0, held.length() - marks.getEnd().length());
-        held.append(text);
-        if (state == State.CALL_IN_REASONING && held.indexOf(marks.getEnd(), searched) >= 0) {
-            state = State.THINKING;
+        int searched = Math.max(0, pending.length() - reasoningTags.getEnd().length());
+        pending.append(text);
+        if (state == State.CALL_IN_REASONING
+                && pending.indexOf(reasoningTags.getEnd(), searched) >= 0) {
+            state = State.REASONING;
         }
-        if (state == State.BEGINNING) {
-            begin();
+        if (state == State.START) {
+            detectReasoning();
         }
-        String thoughts = state == State.THINKING ? think() : "";
+        String reasoning = state == State.REASONING ? takeReasoning() : "";
         return new Chunk(
-                thoughts, state == State.BEHIND || state == State.SAYING ? say() : List.of());
+                reasoning,
+                state == State.AFTER_REASONING || state == State.CONTENT
+                        ? takeContent()
+                        : List.of());
     }
 
     /** Tolerates an opening tag that the prompt already has, and a closing tag without one. */
-    private void begin() {
-        String text = held.toString().stripLeading();
-        if (text.startsWith(marks.getBegin())) {
-            held.setLength(0);
-            held.append(text.substring(marks.getBegin().length()));
-            state = State.THINKING;
-        } else if (text.startsWith(marks.getEnd())) {
-            state = State.THINKING;
-        } else if (!marks.getBegin().startsWith(text) && !marks.getEnd().startsWith(text)) {
-            state = marks.getBegun() ? State.THINKING : State.SAYING;
+    private void detectReasoning() {
+        String text = pending.toString().stripLeading();
+        if (text.startsWith(reasoningTags.getBegin())) {
+            pending.setLength(0);
+            pending.append(text.substring(reasoningTags.getBegin().length()));
+            state = State.REASONING;
+        } else if (text.startsWith(reasoningTags.getEnd())) {
+            state = State.REASONING;
+        } else if (!reasoningTags.getBegin().startsWith(text)
+                && !reasoningTags.getEnd().startsWith(text)) {
+            state = reasoningTags.getBegun() ? State.REASONING : State.CONTENT;
         }
     }
 
-    /** Thoughts, but for what may be the beginning of their end. */
-    private String think() {
-        int end = held.indexOf(marks.getEnd());
-        int call = calls == null ? -1 : held.indexOf(CALL_START);
-        int sure;
+    /** Removes and returns the pending reasoning, except for a possible partial tag at its end. */
+    private String takeReasoning() {
+        int end = pending.indexOf(reasoningTags.getEnd());
+        int call = toolCallParser == null ? -1 : pending.indexOf(CALL_START);
+        int safeLength;
         if (end >= 0) {
-            sure = end;
-            state = State.BEHIND;
+            safeLength = end;
+            state = State.AFTER_REASONING;
         } else if (call >= 0) {
-            sure = call;
+            safeLength = call;
             state = State.CALL_IN_REASONING;
         } else {
-            int partialCall = calls == null ? 0 : partialMatch(CALL_START);
-            sure = held.length() - Math.max(partialMatch(marks.getEnd()), partialCall);
+            int partialCall = toolCallParser == null ? 0 : partialMatch(CALL_START);
+            safeLength =
+                    pending.length() - Math.max(partialMatch(reasoningTags.getEnd()), partialCall);
         }
-        String told = held.substring(0, sure);
-        held.delete(0, end >= 0 ? end + marks.getEnd().length() : sure);
-        String more = thought ? told : told.stripLeading();
-        thought |= !more.isEmpty();
-        return more;
+        String released = pending.substring(0, safeLength);
+        pending.delete(0, end >= 0 ? end + reasoningTags.getEnd().length() : safeLength);
+        String reasoning = hasReasoning ? released : released.stripLeading();
+        hasReasoning |= !reasoning.isEmpty();
+        return reasoning;
     }
 
-    /** The length of the longest suffix of the held text that starts {@code tag}. */
+    /** The length of the longest suffix of the pending text that is a prefix of {@code tag}. */
     private int partialMatch(String tag) {
-        for (int length = Math.min(tag.length() - 1, held.length()); length > 0; length--) {
-            if (tag.startsWith(held.substring(held.length() - length))) {
+        for (int length = Math.min(tag.length() - 1, pending.length()); length > 0; length--) {
+            if (tag.startsWith(pending.substring(pending.length() - length))) {
                 return length;
             }
         }
         return 0;
     }
 
-    private List<CallReader.Part> say() {
-        String text = held.toString();
-        if (state == State.BEHIND) {
+    private List<CallReader.Part> takeContent() {
+        String text = pending.toString();
+        if (state == State.AFTER_REASONING) {
             text = text.stripLeading();
-            state = text.isEmpty() ? state : State.SAYING;
+            state = text.isEmpty() ? state : State.CONTENT;
         }
-        held.setLength(0);
-        return said(text);
+        pending.setLength(0);
+        return parseContent(text);
     }
 
-    private List<CallReader.Part> said(String text) {
-        return calls == null ? text(text) : calls.read(text);
+    private List<CallReader.Part> parseContent(String text) {
+        return toolCallParser == null ? textParts(text) : toolCallParser.read(text);
     }
 
-    /** The answer is complete. */
+    /** Flushes the pending text at the end of the output. */
     Chunk end() {
-        String rest = held.toString();
-        held.setLength(0);
-        boolean thinks =
+        String rest = pending.toString();
+        pending.setLength(0);
+        boolean isReasoning =
                 switch (state) {
-                    case BEGINNING -> marks.getBegun();
-                    case THINKING -> true;
-                    case CALL_IN_REASONING -> !onlyCalls(rest);
-                    case BEHIND, SAYING -> false;
+                    case START -> reasoningTags.getBegun();
+                    case REASONING -> true;
+                    case CALL_IN_REASONING -> !isOnlyToolCalls(rest);
+                    case AFTER_REASONING, CONTENT -> false;
                 };
-        List<CallReader.Part> parts = new ArrayList<>(thinks ? List.of() : said(rest));
-        if (calls != null) {
-            parts.addAll(calls.end());
+        List<CallReader.Part> parts = new ArrayList<>(isReasoning ? List.of() : parseContent(rest));
+        if (toolCallParser != null) {
+            parts.addAll(toolCallParser.end());
         }
-        return new Chunk(thinks ? rest : "", parts);
+        return new Chunk(isReasoning ? rest : "", parts);
     }
 
     /** Whether the text consists of complete calls of offered tools. */
-    private boolean onlyCalls(String text) {
-        CallRules any = new CallRules(toolNames, true);
-        CallReader trial = new CallReader(CallSyntax.TAGGED, any);
-        List<CallReader.Part> parts = new ArrayList<>(trial.read(text));
-        parts.addAll(trial.end());
+    private boolean isOnlyToolCalls(String text) {
+        CallRules rules = new CallRules(toolNames, true);
+        CallReader parser = new CallReader(CallSyntax.TAGGED, rules);
+        List<CallReader.Part> parts = new ArrayList<>(parser.read(text));
+        parts.addAll(parser.end());
         return parts.getLast() instanceof CallReader.Part.Ended
                 && parts.stream().noneMatch(CallReader.Part.Text.class::isInstance);
     }

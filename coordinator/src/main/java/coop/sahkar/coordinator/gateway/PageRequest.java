@@ -5,37 +5,37 @@ import coop.sahkar.coordinator.page.WorkerListing;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which part of a long list is wanted: {@code ?first=0&count=50&search=}.
+ * Pagination parameters: {@code ?first=0&count=50&search=}.
  *
- * @param search a part of what is looked for; empty for all
+ * @param search a substring to filter by; empty for all entries
  */
 record PageRequest(int first, int count, String search) {
-    private static final int USUAL_COUNT = 50;
+    private static final int DEFAULT_COUNT = 50;
 
     /**
-     * Reads a request's.
+     * Parses the query parameters.
      *
-     * @throws InvalidRequestException if it wants what is no page
+     * @throws InvalidRequestException if they are invalid
      */
-    static PageRequest read(ServiceRequestContext context) {
-        int first = number(context.queryParam("first"), 0);
-        int count = number(context.queryParam("count"), USUAL_COUNT);
-        if (first < 0 || count < 0 || count > WorkerListing.MOST) {
+    static PageRequest parse(ServiceRequestContext context) {
+        int first = parseNumber(context.queryParam("first"), 0);
+        int count = parseNumber(context.queryParam("count"), DEFAULT_COUNT);
+        if (first < 0 || count < 0 || count > WorkerListing.MAX_PAGE_SIZE) {
             throw new InvalidRequestException(
                     "count",
                     "'first' is a number from 0 on, and 'count' one up to %d."
-                            .formatted(WorkerListing.MOST));
+                            .formatted(WorkerListing.MAX_PAGE_SIZE));
         }
         String search = context.queryParam("search");
         return new PageRequest(first, count, search == null ? "" : search);
     }
 
-    private static int number(@Nullable String given, int usual) {
-        if (given == null) {
-            return usual;
+    private static int parseNumber(@Nullable String text, int defaultValue) {
+        if (text == null) {
+            return defaultValue;
         }
         try {
-            return Integer.parseInt(given);
+            return Integer.parseInt(text);
         } catch (NumberFormatException _) {
             return -1;
         }

@@ -5,342 +5,349 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Makes a grammar of a regular expression, for a text within a JSON string. Taken are characters
- * and their escapes, classes, groups, alternatives, repetitions, and {@code ^} and {@code $} at the
- * ends; what looks around, looks back or names Unicode's properties is refused.
+ * Converts a regular expression into a GBNF grammar for the contents of a JSON string. Supports
+ * literals, escapes, character classes, groups, alternation, quantifiers, and {@code ^} and {@code
+ * $} at the ends. Lookaround, backreferences and Unicode properties are rejected.
  */
 final class PatternGrammar {
-    /** Of texts whose length has no end. */
-    private static final int ENDLESS = Integer.MAX_VALUE;
+    /** The maximum length of a part that has no limit. */
+    private static final int UNBOUNDED = Integer.MAX_VALUE;
 
     private static final String DIGITS = "09";
     private static final String WORD = "09AZaz__";
-    private static final String BLANKS = "  \t\t\n\n\r\r";
+    private static final String WHITESPACE = "  \t\t\n\n\r\r";
 
     /**
-     * Part of an expression.
+     * A converted part of the expression.
      *
-     * @param grammar GBNF
-     * @param least characters that it has at least
-     * @param most characters that it has at most
-     * @param each the character that it repeats; empty if it does nothing else
+     * @param grammar its GBNF
+     * @param minLength its minimum length in characters
+     * @param maxLength its maximum length in characters
+     * @param repeatedChar the character that it repeats; empty unless it is a single repeated
+     *     character
      */
-    record Part(String grammar, int least, int most, String each) {
-        Part(String grammar, int least, int most) {
-            this(grammar, least, most, "");
+    record Part(String grammar, int minLength, int maxLength, String repeatedChar) {
+        Part(String grammar, int minLength, int maxLength) {
+            this(grammar, minLength, maxLength, "");
         }
     }
 
     private final String pattern;
-    private final String at;
-    private int next;
+    private final String path;
+    private int offset;
     private int depth;
 
-    /** What stands one behind the other outside all groups; empty if there are alternatives. */
-    private List<Part> steps = List.of();
+    /** The sequence of parts outside all groups; empty if the top level has alternatives. */
+    private List<Part> topLevelParts = List.of();
 
-    /** The character that was read last; -1 if it was a set of them. */
-    private int first;
+    /** The character parsed last; -1 if it was a class such as {@code \d}. */
+    private int lastChar;
 
-    private PatternGrammar(String pattern, String at) {
+    private PatternGrammar(String pattern, String path) {
         this.pattern = pattern;
-        this.at = at;
+        this.path = path;
     }
 
     /**
-     * A grammar for texts that hold what an expression finds. Of the lengths that it allows it
-     * takes those within bounds where one repeated character makes all the difference.
+     * Returns a grammar for strings that contain a match. The length limits are enforced only if a
+     * single repeated character accounts for all variation in length.
      *
-     * @param shortest characters that a text should have at least
-     * @param longest characters that it should have at most; negative for any number
-     * @param at the expression's place in the request
-     * @throws InvalidRequestException if it is none, or cannot be had
+     * @param wantedMin the desired minimum length
+     * @param wantedMax the desired maximum length; negative for none
+     * @param path the expression's path in the request
+     * @throws InvalidRequestException if the expression is invalid or unsupported
      */
-    static Part of(String pattern, int shortest, int longest, String at) {
-        boolean begins = pattern.startsWith("^");
-        boolean ends = ends(pattern);
+    static Part of(String pattern, int wantedMin, int wantedMax, String path) {
+        boolean anchoredStart = pattern.startsWith("^");
+        boolean anchoredEnd = hasEndAnchor(pattern);
         String inner =
                 pattern.substring(
-                        begins ? 1 : 0,
-                        Math.max(begins ? 1 : 0, pattern.length() - (ends ? 1 : 0)));
-        PatternGrammar reader = new PatternGrammar(inner, at);
-        Part read = reader.alternatives();
-        if (reader.next < inner.length()) {
-            throw reader.refused("has a bracket too many");
+                        anchoredStart ? 1 : 0,
+                        Math.max(anchoredStart ? 1 : 0, pattern.length() - (anchoredEnd ? 1 : 0)));
+        PatternGrammar parser = new PatternGrammar(inner, path);
+        Part parsed = parser.alternatives();
+        if (parser.offset < inner.length()) {
+            throw parser.unsupported("has a bracket too many");
         }
         String any = CharSet.range(0x20, 0x7E).grammar() + "*";
-        return begins && ends
-                ? reader.within(read, shortest, longest)
+        return anchoredStart && anchoredEnd
+                ? parser.fitLength(parsed, wantedMin, wantedMax)
                 : new Part(
-                        (begins ? "" : any + " ")
+                        (anchoredStart ? "" : any + " ")
                                 + "("
-                                + read.grammar
+                                + parsed.grammar
                                 + ")"
-                                + (ends ? "" : " " + any),
-                        read.least,
-                        ENDLESS);
+                                + (anchoredEnd ? "" : " " + any),
+                        parsed.minLength,
+                        UNBOUNDED);
     }
 
-    /**
-     * A grammar for a text that an expression describes from its beginning to its end, and that
-     * stands by itself.
-     */
-    static String ofText(String pattern, String at) {
-        String whole = (pattern.startsWith("^") ? "" : "^") + pattern + (ends(pattern) ? "" : "$");
-        return CharSet.unquoted(of(whole, 0, -1, at).grammar);
+    /** Returns a grammar for raw text, outside JSON, that matches the expression in full. */
+    static String ofText(String pattern, String path) {
+        String anchored =
+                (pattern.startsWith("^") ? "" : "^") + pattern + (hasEndAnchor(pattern) ? "" : "$");
+        return CharSet.unquoted(of(anchored, 0, -1, path).grammar);
     }
 
-    private static boolean ends(String pattern) {
+    private static boolean hasEndAnchor(String pattern) {
         return pattern.matches("(?s)(.*[^\\\\])?(\\\\\\\\)*\\$");
     }
 
-    private Part within(Part read, int shortest, int longest) {
-        List<Part> free = steps.stream().filter(one -> one.least != one.most).toList();
-        if (free.size() != 1 || free.getFirst().each.isEmpty()) {
-            return read;
+    private Part fitLength(Part parsed, int wantedMin, int wantedMax) {
+        List<Part> variable =
+                topLevelParts.stream().filter(part -> part.minLength != part.maxLength).toList();
+        if (variable.size() != 1 || variable.getFirst().repeatedChar.isEmpty()) {
+            return parsed;
         }
-        Part one = free.getFirst();
-        int others = read.least - one.least;
-        int from = Math.max(one.least, shortest - others);
-        int to = longest < 0 ? one.most : Math.min(one.most, longest - others);
+        Part part = variable.getFirst();
+        int fixedLength = parsed.minLength - part.minLength;
+        int from = Math.max(part.minLength, wantedMin - fixedLength);
+        int to = wantedMax < 0 ? part.maxLength : Math.min(part.maxLength, wantedMax - fixedLength);
         if (to < from || from > Limits.MAX_GRAMMAR_REPEATS) {
-            return read;
+            return parsed;
         }
         List<String> all = new ArrayList<>();
-        for (Part step : steps) {
-            all.add(step.equals(one) ? times(one.each, from, to) : step.grammar);
+        for (Part step : topLevelParts) {
+            all.add(step.equals(part) ? repeat(part.repeatedChar, from, to) : step.grammar);
         }
         return new Part(
-                String.join(" ", all), others + from, to == ENDLESS ? ENDLESS : others + to);
+                String.join(" ", all),
+                fixedLength + from,
+                to == UNBOUNDED ? UNBOUNDED : fixedLength + to);
     }
 
-    private static String times(String one, int from, int to) {
-        return StringFormats.ofLength("(" + one + ")", from, to == ENDLESS ? -1 : to);
+    private static String repeat(String grammar, int from, int to) {
+        return StringFormats.repeat("(" + grammar + ")", from, to == UNBOUNDED ? -1 : to);
     }
 
-    private InvalidRequestException refused(String why) {
-        return new InvalidRequestException(at, "%s %s; that is not supported.".formatted(at, why));
+    private InvalidRequestException unsupported(String reason) {
+        return new InvalidRequestException(
+                path, "%s %s; that is not supported.".formatted(path, reason));
     }
 
     private Part alternatives() {
         if (++depth > Limits.MAX_GRAMMAR_DEPTH / 2) {
-            throw refused("nests too deep");
+            throw unsupported("nests too deep");
         }
         Part first = sequence();
         List<String> all = new ArrayList<>(List.of(first.grammar));
-        int least = first.least;
-        int most = first.most;
-        while (next < pattern.length() && pattern.charAt(next) == '|') {
-            next++;
+        int minLength = first.minLength;
+        int maxLength = first.maxLength;
+        while (offset < pattern.length() && pattern.charAt(offset) == '|') {
+            offset++;
             Part other = sequence();
             all.add(other.grammar);
-            least = Math.min(least, other.least);
-            most = Math.max(most, other.most);
-            steps = List.of();
+            minLength = Math.min(minLength, other.minLength);
+            maxLength = Math.max(maxLength, other.maxLength);
+            topLevelParts = List.of();
         }
         depth--;
-        return new Part(String.join(" | ", all), least, most);
+        return new Part(String.join(" | ", all), minLength, maxLength);
     }
 
     private Part sequence() {
         List<Part> all = new ArrayList<>();
-        int least = 0;
-        int most = 0;
-        while (next < pattern.length() && "|)".indexOf(pattern.charAt(next)) < 0) {
-            Part part = repeated(atom());
+        int minLength = 0;
+        int maxLength = 0;
+        while (offset < pattern.length() && "|)".indexOf(pattern.charAt(offset)) < 0) {
+            Part part = applyQuantifier(atom());
             all.add(part);
-            least = (int) Math.min(ENDLESS, (long) least + part.least);
-            most = (int) Math.min(ENDLESS, (long) most + part.most);
+            minLength = (int) Math.min(UNBOUNDED, (long) minLength + part.minLength);
+            maxLength = (int) Math.min(UNBOUNDED, (long) maxLength + part.maxLength);
         }
-        steps = all; // of groups within it no more: they are read before it ends
+        topLevelParts =
+                all; // the outermost sequence ends last, so it overwrites those of its groups
         String grammar = String.join(" ", all.stream().map(Part::grammar).toList());
-        return new Part(all.isEmpty() ? "\"\"" : grammar, least, most);
+        return new Part(all.isEmpty() ? "\"\"" : grammar, minLength, maxLength);
     }
 
     private Part atom() {
-        char unit = pattern.charAt(next++);
-        return switch (unit) {
+        char c = pattern.charAt(offset++);
+        return switch (c) {
             case '(' -> group();
-            case '[' -> one(charClass());
-            case '.' -> one(CharSet.of("\n\n\r\r").not());
-            case '\\' -> one(escape());
-            case '^', '$' -> throw refused("has an anchor within it");
-            case '*', '+', '?' -> throw refused("repeats nothing");
+            case '[' -> charPart(charClass());
+            case '.' -> charPart(CharSet.of("\n\n\r\r").complement());
+            case '\\' -> charPart(escape());
+            case '^', '$' -> throw unsupported("has an anchor within it");
+            case '*', '+', '?' -> throw unsupported("repeats nothing");
             default -> {
-                int whole = pattern.codePointAt(next - 1);
-                next += Character.charCount(whole) - 1;
-                yield one(CharSet.range(whole, whole));
+                int codePoint = pattern.codePointAt(offset - 1);
+                offset += Character.charCount(codePoint) - 1;
+                yield charPart(CharSet.range(codePoint, codePoint));
             }
         };
     }
 
-    private Part one(CharSet set) {
+    private Part charPart(CharSet set) {
         String grammar = set.isEmpty() ? "()" : set.grammar();
         if (grammar.equals("()")) {
-            throw refused("asks for a character that no text here has");
+            throw unsupported("asks for a character that no text here has");
         }
         return new Part(grammar, 1, 1);
     }
 
     private Part group() {
-        if (pattern.startsWith("?", next)) {
-            int name = pattern.indexOf('>', next);
+        if (pattern.startsWith("?", offset)) {
+            int name = pattern.indexOf('>', offset);
             boolean named =
-                    pattern.startsWith("?<", next)
-                            && !pattern.startsWith("?<=", next)
-                            && !pattern.startsWith("?<!", next);
-            if (pattern.startsWith("?:", next)) {
-                next += 2;
+                    pattern.startsWith("?<", offset)
+                            && !pattern.startsWith("?<=", offset)
+                            && !pattern.startsWith("?<!", offset);
+            if (pattern.startsWith("?:", offset)) {
+                offset += 2;
             } else if (named && name > 0) {
-                next = name + 1;
+                offset = name + 1;
             } else {
-                throw refused("looks around");
+                throw unsupported("looks around");
             }
         }
         Part inner = alternatives();
-        if (next >= pattern.length()) {
-            throw refused("lacks a bracket");
+        if (offset >= pattern.length()) {
+            throw unsupported("lacks a bracket");
         }
-        next++;
-        return new Part("(" + inner.grammar + ")", inner.least, inner.most);
+        offset++;
+        return new Part("(" + inner.grammar + ")", inner.minLength, inner.maxLength);
     }
 
-    private Part repeated(Part part) {
-        if (next >= pattern.length()) {
+    private Part applyQuantifier(Part part) {
+        if (offset >= pattern.length()) {
             return part;
         }
         int from = 1;
         int to = 1;
-        switch (pattern.charAt(next)) {
+        switch (pattern.charAt(offset)) {
             case '*' -> {
                 from = 0;
-                to = ENDLESS;
+                to = UNBOUNDED;
             }
-            case '+' -> to = ENDLESS;
+            case '+' -> to = UNBOUNDED;
             case '?' -> from = 0;
             case '{' -> {
-                int end = pattern.indexOf('}', next);
+                int end = pattern.indexOf('}', offset);
                 String[] bounds =
-                        pattern.substring(next + 1, Math.max(next + 1, end)).split(",", -1);
-                from = bound(bounds[0]);
-                to = bounds.length == 1 ? from : bounds[1].isEmpty() ? ENDLESS : bound(bounds[1]);
-                next = end;
+                        pattern.substring(offset + 1, Math.max(offset + 1, end)).split(",", -1);
+                from = parseBound(bounds[0]);
+                to =
+                        bounds.length == 1
+                                ? from
+                                : bounds[1].isEmpty() ? UNBOUNDED : parseBound(bounds[1]);
+                offset = end;
             }
             default -> {
                 return part;
             }
         }
-        next++;
-        if (next < pattern.length() && "?+".indexOf(pattern.charAt(next)) >= 0) {
-            next++; // how eager it is changes nothing of what it finds
+        offset++;
+        if (offset < pattern.length() && "?+".indexOf(pattern.charAt(offset)) >= 0) {
+            offset++; // lazy and possessive quantifiers are treated as greedy
         }
-        if (to == ENDLESS && part.least == 0) {
-            throw refused("repeats without end what may be nothing");
+        if (to == UNBOUNDED && part.minLength == 0) {
+            throw unsupported("repeats without end what may be nothing");
         }
         if (to < from) {
-            throw refused("has bounds in the wrong order");
+            throw unsupported("has bounds in the wrong order");
         }
-        boolean single = part.least == 1 && part.most == 1;
+        boolean single = part.minLength == 1 && part.maxLength == 1;
         if (from > Limits.MAX_GRAMMAR_REPEATS
-                || (to != ENDLESS && to > Limits.MAX_GRAMMAR_REPEATS && !single)) {
-            throw refused(
+                || (to != UNBOUNDED && to > Limits.MAX_GRAMMAR_REPEATS && !single)) {
+            throw unsupported(
                     "repeats a part more than %d times".formatted(Limits.MAX_GRAMMAR_REPEATS));
         }
         return new Part(
-                times(part.grammar, from, to),
-                product(part.least, from),
-                product(part.most, to),
+                repeat(part.grammar, from, to),
+                product(part.minLength, from),
+                product(part.maxLength, to),
                 single ? part.grammar : "");
     }
 
     private static int product(int length, int times) {
-        return (int) Math.min(ENDLESS, (long) length * times);
+        return (int) Math.min(UNBOUNDED, (long) length * times);
     }
 
-    private int bound(String digits) {
+    private int parseBound(String digits) {
         if (!digits.matches("[0-9]{1,7}")) {
-            throw refused("has bounds that are no numbers");
+            throw unsupported("has bounds that are no numbers");
         }
         return Integer.parseInt(digits);
     }
 
     private CharSet charClass() {
-        boolean not = pattern.startsWith("^", next);
-        next += not ? 1 : 0;
+        boolean negated = pattern.startsWith("^", offset);
+        offset += negated ? 1 : 0;
         CharSet all = CharSet.of("");
-        while (next < pattern.length() && pattern.charAt(next) != ']') {
-            CharSet one = member();
+        while (offset < pattern.length() && pattern.charAt(offset) != ']') {
+            CharSet item = classMember();
             boolean range =
-                    pattern.startsWith("-", next)
-                            && next + 1 < pattern.length()
-                            && pattern.charAt(next + 1) != ']';
-            if (range && first >= 0) {
-                int from = first;
-                next++;
-                member();
-                if (first < from) {
-                    throw refused("has a range in the wrong order");
+                    pattern.startsWith("-", offset)
+                            && offset + 1 < pattern.length()
+                            && pattern.charAt(offset + 1) != ']';
+            if (range && lastChar >= 0) {
+                int from = lastChar;
+                offset++;
+                classMember();
+                if (lastChar < from) {
+                    throw unsupported("has a range in the wrong order");
                 }
-                one = CharSet.range(from, first);
+                item = CharSet.range(from, lastChar);
             }
-            all = all.and(one);
+            all = all.union(item);
         }
-        if (next >= pattern.length()) {
-            throw refused("lacks a bracket");
+        if (offset >= pattern.length()) {
+            throw unsupported("lacks a bracket");
         }
-        next++;
-        return not ? all.not() : all;
+        offset++;
+        return negated ? all.complement() : all;
     }
 
-    private CharSet member() {
-        int unit = pattern.codePointAt(Math.min(next, pattern.length() - 1));
-        next += Character.charCount(unit);
-        if (unit == '\\') {
+    private CharSet classMember() {
+        int c = pattern.codePointAt(Math.min(offset, pattern.length() - 1));
+        offset += Character.charCount(c);
+        if (c == '\\') {
             return escape();
         }
-        first = unit;
-        return CharSet.range(unit, unit);
+        lastChar = c;
+        return CharSet.range(c, c);
     }
 
     private CharSet escape() {
-        if (next >= pattern.length()) {
-            throw refused("ends within an escape");
+        if (offset >= pattern.length()) {
+            throw unsupported("ends within an escape");
         }
-        char unit = pattern.charAt(next++);
-        first = -1;
-        return switch (unit) {
+        char c = pattern.charAt(offset++);
+        lastChar = -1;
+        return switch (c) {
             case 'd' -> CharSet.of(DIGITS);
             case 'w' -> CharSet.of(WORD);
-            case 's' -> CharSet.of(BLANKS);
-            case 'D' -> CharSet.of(DIGITS).not();
-            case 'W' -> CharSet.of(WORD).not();
-            case 'S' -> CharSet.of(BLANKS).not();
+            case 's' -> CharSet.of(WHITESPACE);
+            case 'D' -> CharSet.of(DIGITS).complement();
+            case 'W' -> CharSet.of(WORD).complement();
+            case 'S' -> CharSet.of(WHITESPACE).complement();
             case 'n' -> single('\n');
             case 'r' -> single('\r');
             case 't' -> single('\t');
-            case 'x' -> single(code(2));
-            case 'u' -> single(code(4));
+            case 'x' -> single(parseHex(2));
+            case 'u' -> single(parseHex(4));
             default -> {
-                if (Character.isLetterOrDigit(unit)) {
-                    throw refused("has the escape \\" + unit);
+                if (Character.isLetterOrDigit(c)) {
+                    throw unsupported("has the escape \\" + c);
                 }
-                yield single(unit);
+                yield single(c);
             }
         };
     }
 
-    private CharSet single(int unit) {
-        first = unit;
-        return CharSet.range(unit, unit);
+    private CharSet single(int c) {
+        lastChar = c;
+        return CharSet.range(c, c);
     }
 
-    private int code(int digits) {
-        int end = Math.min(pattern.length(), next + digits);
-        String code = pattern.substring(next, end);
-        if (!code.matches("[0-9a-fA-F]{" + digits + "}")) {
-            throw refused("has half an escape");
+    private int parseHex(int digits) {
+        int end = Math.min(pattern.length(), offset + digits);
+        String hex = pattern.substring(offset, end);
+        if (!hex.matches("[0-9a-fA-F]{" + digits + "}")) {
+            throw unsupported("has half an escape");
         }
-        next = end;
-        return Integer.parseInt(code, 16);
+        offset = end;
+        return Integer.parseInt(hex, 16);
     }
 }

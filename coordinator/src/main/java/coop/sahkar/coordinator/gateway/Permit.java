@@ -8,108 +8,118 @@ import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerationEvent;
 
 /**
- * A request that was let in: counts what its answers use, and settles that when the last of them is
- * over, however it ends. Thread-safe.
+ * A rate limiter permit for one request. Counts the tokens that its choices use, and settles the
+ * reservation when the last one ends, whatever the outcome. Thread-safe.
  */
 final class Permit {
-    private final AccessControl gate;
+    private final AccessControl accessControl;
     private final String id;
     private final Caller caller;
-    private final boolean several;
-    private int open;
-    private boolean ours = true;
+    private final boolean multiplePrompts;
+    private int openChoices;
+    private boolean allServerErrors = true;
     private long promptTokens;
     private long completionTokens;
 
     /**
-     * @param id of what was taken
-     * @param choices answers to wait for
-     * @param several whether each has a prompt of its own
+     * Creates a permit.
+     *
+     * @param id the reservation id
+     * @param choices the number of choices to wait for
+     * @param multiplePrompts whether each choice has its own prompt
      */
-    Permit(AccessControl gate, String id, Caller caller, int choices, boolean several) {
-        this.several = several;
-        this.gate = gate;
+    Permit(
+            AccessControl accessControl,
+            String id,
+            Caller caller,
+            int choices,
+            boolean multiplePrompts) {
+        this.multiplePrompts = multiplePrompts;
+        this.accessControl = accessControl;
         this.id = id;
         this.caller = caller;
-        this.open = choices;
+        this.openChoices = choices;
     }
 
     String id() {
         return id;
     }
 
-    /** Lets a listener's answer be counted; once for each answer. */
-    GenerationListener metered(GenerationListener reader) {
-        return new MeteredListener(reader);
+    /** Wraps a listener to count its tokens. Call once per choice. */
+    GenerationListener metered(GenerationListener listener) {
+        return new MeteredListener(listener);
     }
 
-    /** All is over, and nothing was {@link #metered}: so much was used. */
-    void used(long tokens) {
+    /** Settles a finished request that did not use {@link #metered}. */
+    void settleTokens(long tokens) {
         settle(new Settlement(id, caller.account(), tokens > 0, tokens));
     }
 
-    void settle(Settlement end) {
-        gate.allowances().settle(end);
+    void settle(Settlement settlement) {
+        accessControl.allowances().settle(settlement);
     }
 
     /**
-     * @param before what the same answer said before
+     * Records a choice's prompt length.
+     *
+     * @param previous the length that the same choice reported earlier
      */
-    private synchronized void prompt(int tokens, int before) {
-        promptTokens = several ? promptTokens + tokens - before : Math.max(promptTokens, tokens);
+    private synchronized void addPromptTokens(int tokens, int previous) {
+        promptTokens =
+                multiplePrompts ? promptTokens + tokens - previous : Math.max(promptTokens, tokens);
     }
 
-    private synchronized void ended(long tokens, boolean faultOfOurs) {
+    private synchronized void onChoiceEnded(long tokens, boolean serverError) {
         completionTokens += tokens;
-        ours &= faultOfOurs;
-        open--;
-        if (open > 0) {
+        allServerErrors &= serverError;
+        openChoices--;
+        if (openChoices > 0) {
             return;
         }
-        // Who was refused for want of room, or failed for a fault of ours, has used nothing.
-        boolean counts = !ours || completionTokens > 0;
-        long prompt = counts ? promptTokens : 0;
-        settle(new Settlement(id, caller.account(), counts, prompt + completionTokens));
+        // A request rejected for lack of capacity, or failed by a server error, is not charged.
+        boolean billable = !allServerErrors || completionTokens > 0;
+        long prompt = billable ? promptTokens : 0;
+        settle(new Settlement(id, caller.account(), billable, prompt + completionTokens));
     }
 
-    /** Counts what one answer uses. */
+    /** Counts the tokens of one choice. */
     private final class MeteredListener extends ForwardingListener {
         private long tokens;
         private int promptTokens;
 
-        MeteredListener(GenerationListener reader) {
-            super(reader);
+        MeteredListener(GenerationListener listener) {
+            super(listener);
         }
 
         @Override
-        public void event(GenerationEvent event) {
+        public void onEvent(GenerationEvent event) {
             switch (event.getEventCase()) {
-                case STARTED -> heard(event.getStarted().getPromptTokens());
+                case STARTED -> updatePromptTokens(event.getStarted().getPromptTokens());
                 case DELTA -> tokens += event.getDelta().getTokensCount();
                 case FINISHED -> {
-                    heard(event.getFinished().getPromptTokens());
-                    long all = Math.max(tokens, event.getFinished().getCompletionTokens());
-                    ended(all, false);
+                    updatePromptTokens(event.getFinished().getPromptTokens());
+                    long total = Math.max(tokens, event.getFinished().getCompletionTokens());
+                    onChoiceEnded(total, false);
                 }
                 case FAILED -> {
                     Problem.Kind kind = Wire.fromWire(event.getFailed().getProblem()).kind();
-                    boolean fault = kind.retryable() || kind == Problem.Kind.INTERNAL;
-                    ended(tokens, fault && tokens == 0);
+                    boolean serverError = kind.retryable() || kind == Problem.Kind.INTERNAL;
+                    onChoiceEnded(tokens, serverError && tokens == 0);
                 }
                 case PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
             }
-            super.event(event);
+            super.onEvent(event);
         }
 
-        private void heard(int prompt) {
-            prompt(prompt, promptTokens);
+        private void updatePromptTokens(int prompt) {
+            addPromptTokens(prompt, promptTokens);
             promptTokens = prompt;
         }
 
         @Override
-        public void abandoned() {
-            ended(tokens, false);
-            super.abandoned();
+        public void onAbandoned() {
+            onChoiceEnded(tokens, false);
+            super.onAbandoned();
         }
     }
 }

@@ -15,19 +15,22 @@ import java.util.Optional;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** What a pool promises, as JSON: limits, what is kept and for how long, and who sees what. */
+/**
+ * Serves the pool's policy as JSON (limits, data retention, and who can see what) and the callers'
+ * usage.
+ */
 final class PolicyPage {
     private final GatewayPool pool;
-    private final AccessControl gate;
+    private final AccessControl accessControl;
 
     PolicyPage(GatewayPool pool) {
         this.pool = pool;
-        this.gate = pool.gate();
+        this.accessControl = pool.accessControl();
     }
 
-    /** {@code GET /v1/policy}: for everybody, with or without a key. */
+    /** {@code GET /v1/policy}: public, no API key required. */
     HttpResponse policy() {
-        PolicySettings settings = gate.desk().policy();
+        PolicySettings settings = accessControl.accounts().policy();
         ObjectNode page = Json.object();
         page.put("object", "policy");
         page.put("anonymous", settings.access().anonymous());
@@ -36,15 +39,15 @@ final class PolicyPage {
                 .tiers()
                 .values()
                 .forEach(tier -> tiers.set(tier.name(), limits(tier, settings)));
-        logged(page.putObject("logged"));
-        retained(page.putArray("retained"), settings);
-        seen(page.putObject("seen_by"));
-        withdrawal(page.putObject("withdrawal"), settings);
-        decisions(page.putObject("decisions"), settings);
+        putLogging(page.putObject("logged"));
+        putRetention(page.putArray("retained"), settings);
+        putVisibility(page.putObject("seen_by"));
+        putWithdrawal(page.putObject("withdrawal"), settings);
+        putDecisions(page.putObject("decisions"), settings);
         return Json.response(200, page);
     }
 
-    private void withdrawal(ObjectNode json, PolicySettings settings) {
+    private void putWithdrawal(ObjectNode json, PolicySettings settings) {
         json.put("notice_seconds", settings.policy().withdrawalNoticeSeconds());
         json.put(
                 "words",
@@ -63,35 +66,37 @@ final class PolicyPage {
         }
     }
 
-    private void decisions(ObjectNode json, PolicySettings settings) {
+    private void putDecisions(ObjectNode json, PolicySettings settings) {
         json.put("by", settings.votes().membersDecide() ? "members" : "operators");
         ArrayNode proposed = json.putArray("proposed");
-        AccountService desk = gate.desk();
-        for (Proposal proposal : desk.assembly().proposals()) {
-            if (proposal.open()) {
-                ObjectNode one = proposed.addObject().put("id", proposal.id());
-                one.put("why", proposal.why());
-                ObjectNode changes = one.putObject("changes");
+        AccountService accounts = accessControl.accounts();
+        for (Proposal proposal : accounts.assembly().proposals()) {
+            if (proposal.isOpen()) {
+                ObjectNode entry = proposed.addObject().put("id", proposal.id());
+                entry.put("why", proposal.reason());
+                ObjectNode changes = entry.putObject("changes");
                 proposal.changes().forEach(change -> changes.put(change.name(), change.value()));
-                one.put("until", proposal.closesAtMillis() / 1_000);
+                entry.put("until", proposal.closesAtMillis() / 1_000);
             }
         }
     }
 
     private static ObjectNode limits(Tier tier, PolicySettings settings) {
         ObjectNode json = Json.object();
-        put(json, "requests_per_minute", tier.requestsPerMinute());
-        put(json, "tokens_per_minute", tier.tokensPerMinute());
-        put(json, "tokens_per_day", tier.tokensPerDay());
-        put(json, "concurrent_sessions", tier.concurrentSessions());
-        int most = settings.policy().maxSessionPositions();
+        putLimit(json, "requests_per_minute", tier.requestsPerMinute());
+        putLimit(json, "tokens_per_minute", tier.tokensPerMinute());
+        putLimit(json, "tokens_per_day", tier.tokensPerDay());
+        putLimit(json, "concurrent_sessions", tier.concurrentSessions());
+        int maxPositions = settings.policy().maxSessionPositions();
         json.put(
                 "context_tokens",
-                tier.contextTokens() == 0 ? most : Math.min(most, tier.contextTokens()));
+                tier.contextTokens() == 0
+                        ? maxPositions
+                        : Math.min(maxPositions, tier.contextTokens()));
         return json;
     }
 
-    private static void put(ObjectNode json, String name, long limit) {
+    private static void putLimit(ObjectNode json, String name, long limit) {
         if (limit == 0) {
             json.putNull(name);
         } else {
@@ -99,7 +104,7 @@ final class PolicyPage {
         }
     }
 
-    private static void logged(ObjectNode json) {
+    private static void putLogging(ObjectNode json) {
         json.put("prompts", false);
         json.put("answers", false);
         json.put(
@@ -107,23 +112,23 @@ final class PolicyPage {
                 "Logs name workers, sessions and failures, never what was asked or answered.");
     }
 
-    private static void retained(ArrayNode list, PolicySettings settings) {
+    private static void putRetention(ArrayNode list, PolicySettings settings) {
         list.addObject()
                 .put("what", "what was said, with POST /v1/responses unless store is false")
                 .put("where", "memory of the coordinator that answered")
-                .put("seconds", GatewayLimits.KEPT_RESPONSE_MILLIS / 1_000);
+                .put("seconds", GatewayLimits.STORED_RESPONSE_TTL_MILLIS / 1_000);
         list.addObject()
                 .put("what", "events of a stream asked for with x-sahkar-resumable, once complete")
                 .put("where", "memory of the coordinator that answered")
-                .put("seconds", GatewayLimits.KEPT_STREAM_MILLIS / 1_000);
+                .put("seconds", GatewayLimits.FINISHED_STREAM_TTL_MILLIS / 1_000);
         list.addObject()
                 .put("what", "the same, when its reader is gone in the middle of it")
                 .put("where", "memory of the coordinator that answered")
-                .put("seconds", GatewayLimits.DESERTED_STREAM_MILLIS / 1_000);
+                .put("seconds", GatewayLimits.RECONNECT_TIMEOUT_MILLIS / 1_000);
         list.addObject()
                 .put("what", "the state of a finished chat, so that its next turn is quick")
                 .put("where", "memory of the workers that answered")
-                .put("seconds", settings.policy().restingSessionMillis() / 1_000);
+                .put("seconds", settings.policy().prefixCacheMillis() / 1_000);
         list.addObject()
                 .put("what", "hidden states of an answer under way, from which text can be guessed")
                 .put("where", "memory and private files of the workers that answer")
@@ -135,7 +140,7 @@ final class PolicyPage {
                 .put("seconds", 24 * 60 * 60);
     }
 
-    private static void seen(ObjectNode json) {
+    private static void putVisibility(ObjectNode json) {
         json.put("coordinator", "prompts and answers, as they pass through the one that is asked");
         json.put(
                 "workers",
@@ -146,32 +151,35 @@ final class PolicyPage {
                 "only the coordinator that is asked; workers learn a mark of the account");
     }
 
-    /** {@code GET /v1/usage}: the caller's own; with {@code ?all=true} everybody's. */
+    /**
+     * {@code GET /v1/usage}: the caller's own usage, or that of all accounts with {@code
+     * ?all=true}.
+     */
     HttpResponse usage(ServiceRequestContext context) {
         Caller caller = Callers.of(context);
         boolean all = "true".equals(context.queryParam("all"));
-        if (all && !caller.operator()) {
+        if (all && !caller.isOperator()) {
             return OpenAiErrors.forbidden(
                     "Only an operator's key shows what others have used.", "all");
         }
-        Optional<List<UsageSnapshot>> used = gate.used().get();
+        Optional<List<UsageSnapshot>> used = accessControl.usage().get();
         if (used.isEmpty()) {
-            return OpenAiErrors.response(Problems.notLeading());
+            return OpenAiErrors.response(Problems.notLeader());
         }
         ObjectNode page = Json.object();
         page.put("object", "list");
         ArrayNode data = page.putArray("data");
         used.get().stream()
-                .filter(one -> all || one.account().equals(caller.account()))
-                .forEach(one -> data.add(json(one)));
+                .filter(entry -> all || entry.account().equals(caller.account()))
+                .forEach(entry -> data.add(json(entry)));
         return Json.response(200, page);
     }
 
     private ObjectNode json(UsageSnapshot used) {
         ObjectNode json = Json.object();
         json.put("object", "usage");
-        json.put("account", gate.desk().nameOf(used.account()));
-        json.put("tier", gate.desk().tierOf(used.account()));
+        json.put("account", accessControl.accounts().nameOf(used.account()));
+        json.put("tier", accessControl.accounts().tierOf(used.account()));
         json.put("requests_this_minute", used.requestsThisMinute());
         json.put("tokens_this_minute", used.tokensThisMinute());
         json.put("tokens_today", used.tokensToday());

@@ -15,8 +15,8 @@ import java.util.List;
 import java.util.function.Predicate;
 
 /**
- * How the pool fares as this coordinator sees it, and how the coordinator itself does: what an
- * operator wants to be woken for. One look serves a whole page.
+ * Prometheus metrics for alerting on the health of the pool and of this coordinator. Each scrape
+ * uses one status snapshot.
  */
 final class PoolMetrics {
     private final MetricSnapshots.Builder metrics = MetricSnapshots.builder();
@@ -24,36 +24,36 @@ final class PoolMetrics {
     private PoolMetrics() {}
 
     static MetricSnapshots of(GatewayPool pool) {
-        PoolMetrics page = new PoolMetrics();
+        PoolMetrics collector = new PoolMetrics();
         PoolStatus status = pool.status();
-        page.coordinator(pool, status);
-        page.workers(status);
-        page.models(pool.models());
-        page.repairs(status.getRepairs());
-        return page.metrics.build();
+        collector.addCoordinator(pool, status);
+        collector.addWorkers(status);
+        collector.addModels(pool.models());
+        collector.addRepairs(status.getRepairs());
+        return collector.metrics.build();
     }
 
-    /** Workers attached now. */
-    static long present(PoolStatus status) {
+    /** Counts the connected workers. */
+    static long presentWorkers(PoolStatus status) {
         return count(status, WorkerStatus::getPresent);
     }
 
-    /** Models that a chain of workers covers now. */
-    static long ready(List<ModelStatus> models) {
+    /** Counts the models whose layers are all served. */
+    static long readyModels(List<ModelStatus> models) {
         return models.stream().filter(ModelStatus::getReady).count();
     }
 
-    private static long count(PoolStatus status, Predicate<WorkerStatus> which) {
-        return status.getWorkersList().stream().filter(which).count();
+    private static long count(PoolStatus status, Predicate<WorkerStatus> filter) {
+        return status.getWorkersList().stream().filter(filter).count();
     }
 
-    private void coordinator(GatewayPool pool, PoolStatus status) {
-        boolean leads = status.getLeaderId().equals(status.getCoordinatorId());
+    private void addCoordinator(GatewayPool pool, PoolStatus status) {
+        boolean isLeader = status.getLeaderId().equals(status.getCoordinatorId());
         gauge(
                 "sahkar_coordinator_ready",
                 "1 when this coordinator knows a leader, as /health/ready says; else 0",
-                pool.ready() ? 1 : 0);
-        gauge("sahkar_coordinator_leads", "1 for the one that leads; else 0", leads ? 1 : 0);
+                pool.isReady() ? 1 : 0);
+        gauge("sahkar_coordinator_leads", "1 for the one that leads; else 0", isLeader ? 1 : 0);
         pool.freeDiskBytes()
                 .ifPresent(bytes ->
                         gauge(
@@ -73,8 +73,8 @@ final class PoolMetrics {
                                         .getEpochSecond()));
     }
 
-    private void workers(PoolStatus status) {
-        gauge("sahkar_workers_present", "Workers attached now", present(status));
+    private void addWorkers(PoolStatus status) {
+        gauge("sahkar_workers_present", "Workers attached now", presentWorkers(status));
         gauge(
                 "sahkar_workers_excluded",
                 "Workers that may take no part, since audits or an operator said so",
@@ -84,13 +84,16 @@ final class PoolMetrics {
                 "Memory that the workers attached now lend together",
                 status.getWorkersList().stream()
                         .filter(WorkerStatus::getPresent)
-                        .mapToLong(WorkerListing::lentBytes)
+                        .mapToLong(WorkerListing::contributedBytes)
                         .sum());
     }
 
-    private void models(List<ModelStatus> models) {
+    private void addModels(List<ModelStatus> models) {
         gauge("sahkar_models_published", "Models of the pool", models.size());
-        gauge("sahkar_models_ready", "Models that a chain of workers covers now", ready(models));
+        gauge(
+                "sahkar_models_ready",
+                "Models that a chain of workers covers now",
+                readyModels(models));
         GaugeSnapshot.Builder holders =
                 GaugeSnapshot.builder()
                         .name("sahkar_model_holders")
@@ -106,17 +109,17 @@ final class PoolMetrics {
         metrics.metricSnapshot(holders.build());
     }
 
-    private void repairs(RepairsStatus repairs) {
+    private void addRepairs(RepairsStatus repairs) {
         metrics.metricSnapshot(
                 CounterSnapshot.builder()
                         .name("sahkar_repairs")
                         .help("Repairs of running generations, by what they came to")
-                        .dataPoint(repaired("finished", repairs.getFinished()))
-                        .dataPoint(repaired("failed", repairs.getFailed()))
+                        .dataPoint(repairDataPoint("finished", repairs.getFinished()))
+                        .dataPoint(repairDataPoint("failed", repairs.getFailed()))
                         .build());
     }
 
-    private static CounterDataPointSnapshot repaired(String outcome, long count) {
+    private static CounterDataPointSnapshot repairDataPoint(String outcome, long count) {
         return CounterDataPointSnapshot.builder()
                 .labels(Labels.of("outcome", outcome))
                 .value((double) count)

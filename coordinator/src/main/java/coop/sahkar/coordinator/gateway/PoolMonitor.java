@@ -33,59 +33,64 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Looks at the pool now and then, more often while somebody watches, and shows all who do the same
- * picture: it is reckoned and written once, however many they are. One thread does all of it.
+ * Polls the pool's status for the dashboard, more often while there are subscribers. Each snapshot
+ * is computed and serialized once, regardless of their number. All work runs on one thread.
  */
 final class PoolMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PoolMonitor.class);
 
-    /** Between two looks while somebody watches. */
-    static final int LOOK_MILLIS = 2_000;
+    /** The poll interval while there are subscribers. */
+    static final int POLL_MILLIS = 2_000;
 
-    /** So many times rarer are looks while nobody does. */
-    private static final int RARELY = 5;
+    /** Without subscribers, the poll interval is this many times as long. */
+    private static final int IDLE_POLL_FACTOR = 5;
 
     private final GatewayPool pool;
     private final GenerationRunner runner;
     private final GatewayMetrics metrics;
     private final WorkerPseudonyms names;
     private final Time time;
-    private final ScheduledExecutorService thread;
-    private final Set<Subscriber> watchers = ConcurrentHashMap.newKeySet();
+    private final ScheduledExecutorService scheduler;
+    private final Set<Subscriber> subscribers = ConcurrentHashMap.newKeySet();
 
-    // Below: of its thread.
-    private final PoolEventLog diary = new PoolEventLog();
+    // The fields below are confined to the scheduler thread.
+    private final PoolEventLog eventLog = new PoolEventLog();
     private final ActivityHistory activity = new ActivityHistory();
-    private final Map<PageVisibility, Snapshot> pictures = new EnumMap<>(PageVisibility.class);
+    private final Map<PageVisibility, Snapshot> snapshots = new EnumMap<>(PageVisibility.class);
     private PoolStatus status = PoolStatus.getDefaultInstance();
-    private long lookedMillis = Long.MIN_VALUE;
+    private long polledAtMillis = Long.MIN_VALUE;
     private int ticks;
 
-    /** What everybody who sees as much is shown, as JSON and as an event. */
+    /** The dashboard data for one visibility level, as JSON and as a server-sent event. */
     private record Snapshot(HttpData json, HttpData event, WorkerListing machines) {}
 
-    /** A browser that hears of changes. */
+    /** A client of the event stream. */
     private static final class Subscriber {
         private final HttpResponseWriter response;
-        private final PageVisibility sight;
+        private final PageVisibility visibility;
 
-        /** Whether it has not taken yet what it was told last. */
-        private final AtomicBoolean behind = new AtomicBoolean();
+        /** Whether the client has yet to consume the last write. */
+        private final AtomicBoolean writePending = new AtomicBoolean();
 
-        /** What it was told last; of the watch's thread. */
-        private @Nullable HttpData told;
+        /** The last event sent; confined to the scheduler thread. */
+        private @Nullable HttpData lastSent;
 
-        Subscriber(HttpResponseWriter response, PageVisibility sight) {
+        Subscriber(HttpResponseWriter response, PageVisibility visibility) {
             this.response = response;
-            this.sight = sight;
+            this.visibility = visibility;
         }
 
-        /** What has changed, or else a sign of life; nothing while it has not taken the last. */
-        void tell(HttpData event) {
-            if (response.isOpen() && behind.compareAndSet(false, true)) {
-                var _ = response.tryWrite(event.equals(told) ? ApiFormat.comment("") : event);
-                told = event;
-                var _ = response.whenConsumed().thenRun(() -> behind.set(false));
+        /**
+         * Sends the event if it has changed, or else a keep-alive. Skips a client with a pending
+         * write.
+         */
+        void send(HttpData event) {
+            if (response.isOpen() && writePending.compareAndSet(false, true)) {
+                var _ =
+                        response.tryWrite(
+                                event.equals(lastSent) ? ApiFormat.pingComment("") : event);
+                lastSent = event;
+                var _ = response.whenConsumed().thenRun(() -> writePending.set(false));
             }
         }
     }
@@ -100,22 +105,24 @@ final class PoolMonitor implements AutoCloseable {
         this.metrics = metrics;
         this.names = names;
         this.time = pool.time();
-        this.thread = time.newScheduler("pool-watch");
-        var _ = thread.scheduleWithFixedDelay(this::tick, 0, LOOK_MILLIS, TimeUnit.MILLISECONDS);
+        this.scheduler = time.newScheduler("pool-watch");
+        var _ = scheduler.scheduleWithFixedDelay(this::tick, 0, POLL_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     /** {@code GET /v1/pool}. */
-    HttpResponse picture(PageVisibility sight) {
-        return answered(() -> fresh(sight).json());
+    HttpResponse snapshot(PageVisibility visibility) {
+        return respondAsync(() -> freshSnapshot(visibility).json());
     }
 
     /** {@code GET /v1/pool/machines}. */
-    HttpResponse machines(PageVisibility sight, int first, int count, String search) {
-        return answered(() ->
-                HttpData.wrap(Json.bytes(fresh(sight).machines().page(first, count, search))));
+    HttpResponse machines(PageVisibility visibility, int first, int count, String search) {
+        return respondAsync(() ->
+                HttpData.wrap(
+                        Json.bytes(
+                                freshSnapshot(visibility).machines().page(first, count, search))));
     }
 
-    private HttpResponse answered(Supplier<HttpData> answer) {
+    private HttpResponse respondAsync(Supplier<HttpData> body) {
         try {
             return HttpResponse.of(
                     CompletableFuture.supplyAsync(
@@ -125,15 +132,15 @@ final class PoolMonitor implements AutoCloseable {
                                                     .contentType(MediaType.JSON_UTF_8)
                                                     .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
                                                     .build(),
-                                            answer.get()),
-                            thread));
+                                            body.get()),
+                            scheduler));
         } catch (RejectedExecutionException closing) {
-            return OpenAiErrors.response(Problems.coordinatorStops());
+            return OpenAiErrors.response(Problems.coordinatorStopping());
         }
     }
 
-    /** {@code GET /v1/pool/events}: the picture now, and again whenever it has changed. */
-    HttpResponse events(PageVisibility sight) {
+    /** {@code GET /v1/pool/events}: streams the current snapshot and every change. */
+    HttpResponse events(PageVisibility visibility) {
         HttpResponseWriter response = HttpResponse.streaming();
         response.write(
                 ResponseHeaders.builder(200)
@@ -141,72 +148,74 @@ final class PoolMonitor implements AutoCloseable {
                         .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
                         .set("x-accel-buffering", "no")
                         .build());
-        Subscriber watcher = new Subscriber(response, sight);
-        if (watchers.size() >= GatewayLimits.MAX_WATCHERS) {
-            response.write(ApiFormat.comment("too many watch already; ask again later"));
+        Subscriber subscriber = new Subscriber(response, visibility);
+        if (subscribers.size() >= GatewayLimits.MAX_WATCHERS) {
+            response.write(ApiFormat.pingComment("too many watch already; ask again later"));
             response.close();
             return response;
         }
-        watchers.add(watcher);
+        subscribers.add(subscriber);
         var _ =
                 response.whenComplete()
                         .handle((_, _) -> {
-                            watchers.remove(watcher);
+                            subscribers.remove(subscriber);
                             return null;
                         });
         var _ =
                 response.whenConsumed()
-                        .thenRunAsync(() -> watcher.tell(fresh(sight).event()), thread);
+                        .thenRunAsync(
+                                () -> subscriber.send(freshSnapshot(visibility).event()),
+                                scheduler);
         return response;
     }
 
-    /** How many browsers hear of changes. */
-    int watching() {
-        return watchers.size();
+    int subscriberCount() {
+        return subscribers.size();
     }
 
     private void tick() {
         try {
-            if (watchers.isEmpty() && ticks++ % RARELY != 0) {
-                activity();
+            if (subscribers.isEmpty() && ticks++ % IDLE_POLL_FACTOR != 0) {
+                recordActivity();
                 return;
             }
-            look();
-            watchers.forEach(watcher -> watcher.tell(drawn(watcher.sight).event()));
+            poll();
+            subscribers.forEach(
+                    subscriber -> subscriber.send(cachedSnapshot(subscriber.visibility).event()));
         } catch (RuntimeException bug) {
             LOG.error("the pool cannot be shown", bug);
         }
     }
 
-    private void activity() {
-        activity.look(
+    private void recordActivity() {
+        activity.sample(
                 TimeUnit.MILLISECONDS.toMinutes(time.unixMillis()),
-                metrics.answered(),
-                metrics.tokens(),
-                runner.waiting());
+                metrics.completed(),
+                metrics.completionTokenCount(),
+                runner.queuedCount());
     }
 
-    private void look() {
+    private void poll() {
         status = pool.status();
-        lookedMillis = time.monotonicMillis();
-        diary.look(status, time.unixMillis());
-        activity();
-        pictures.clear();
+        polledAtMillis = time.monotonicMillis();
+        eventLog.update(status, time.unixMillis());
+        recordActivity();
+        snapshots.clear();
     }
 
-    private Snapshot fresh(PageVisibility sight) {
-        long age = time.monotonicMillis() - lookedMillis;
-        if (lookedMillis == Long.MIN_VALUE || age >= LOOK_MILLIS) {
-            look();
+    private Snapshot freshSnapshot(PageVisibility visibility) {
+        long age = time.monotonicMillis() - polledAtMillis;
+        if (polledAtMillis == Long.MIN_VALUE || age >= POLL_MILLIS) {
+            poll();
         }
-        return drawn(sight);
+        return cachedSnapshot(visibility);
     }
 
-    private Snapshot drawn(PageVisibility sight) {
-        return pictures.computeIfAbsent(sight, this::draw);
+    private Snapshot cachedSnapshot(PageVisibility visibility) {
+        return snapshots.computeIfAbsent(visibility, this::render);
     }
 
-    private Snapshot draw(PageVisibility sight) {
+    private Snapshot render(PageVisibility visibility) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("object", "pool");
         fields.put("coordinators", pool.coordinators().size());
@@ -214,35 +223,38 @@ final class PoolMonitor implements AutoCloseable {
         fields.put("certificates", pool.transport().tls().isPresent());
         fields.put("running", status.getRunning());
         fields.put("waiting", status.getWaiting());
-        fields.put("machines", PoolSummary.machines(status));
+        fields.put("machines", PoolSummary.workerTotals(status));
         fields.put("models", PoolSummary.models(status, pool.models()));
         List<Map<String, Object>> events = new ArrayList<>();
-        diary.events().forEach(event -> events.add(line(event, sight)));
+        eventLog.events().forEach(event -> events.add(eventFields(event, visibility)));
         fields.put("events", events);
-        fields.put("hour", activity.hour().stream().map(PoolMonitor::numbers).toList());
-        fields.put("day", activity.day().stream().map(PoolMonitor::numbers).toList());
+        fields.put("hour", activity.lastHour().stream().map(PoolMonitor::toRow).toList());
+        fields.put("day", activity.lastDay().stream().map(PoolMonitor::toRow).toList());
         WorkerListing machines =
-                new WorkerListing(status, id -> names.seen(id, sight), diary::sinceMillis);
+                new WorkerListing(
+                        status, id -> names.displayName(id, visibility), eventLog::sinceMillis);
         byte[] json = Json.bytes(fields);
         return new Snapshot(HttpData.wrap(json), OpenAiFormat.event(json), machines);
     }
 
-    private Map<String, Object> line(PoolEventLog.Event event, PageVisibility sight) {
-        Map<String, Object> line = new LinkedHashMap<>();
-        line.put("at", event.atMillis() / 1_000);
-        line.put("what", event.what().name().toLowerCase(Locale.ROOT));
-        line.put("machines", event.machines().stream().map(id -> names.seen(id, sight)).toList());
-        line.put("count", event.count());
-        return line;
+    private Map<String, Object> eventFields(PoolEventLog.Event event, PageVisibility visibility) {
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("at", event.atMillis() / 1_000);
+        fields.put("what", event.type().name().toLowerCase(Locale.ROOT));
+        fields.put(
+                "machines",
+                event.machines().stream().map(id -> names.displayName(id, visibility)).toList());
+        fields.put("count", event.count());
+        return fields;
     }
 
-    private static List<Long> numbers(ActivityHistory.Bucket sum) {
+    private static List<Long> toRow(ActivityHistory.Bucket sum) {
         return List.of(sum.requests(), sum.tokens(), (long) sum.waiting());
     }
 
     @Override
     public void close() {
-        thread.shutdownNow();
-        watchers.forEach(watcher -> watcher.response.close());
+        scheduler.shutdownNow();
+        subscribers.forEach(subscriber -> subscriber.response.close());
     }
 }

@@ -12,14 +12,14 @@ import java.util.List;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** The pages that say what there is: models, health, and a hint for people with a browser. */
+/** Serves the informational endpoints: models, health, status and the plain-text welcome page. */
 final class PoolPages {
     private final GatewayPool pool;
     private final ModelResolver finder;
-    private final VisibilityPolicy onlookers;
+    private final VisibilityPolicy visibilityRules;
 
-    PoolPages(GatewayPool pool, ModelResolver finder, VisibilityPolicy onlookers) {
-        this.onlookers = onlookers;
+    PoolPages(GatewayPool pool, ModelResolver finder, VisibilityPolicy visibilityRules) {
+        this.visibilityRules = visibilityRules;
         this.pool = pool;
         this.finder = finder;
     }
@@ -28,28 +28,28 @@ final class PoolPages {
     HttpResponse models() {
         ObjectNode list = Json.object();
         list.put("object", "list");
-        list.put("has_more", false); // Anthropic's clients ask
+        list.put("has_more", false); // Anthropic's clients expect this field
         ArrayNode data = list.putArray("data");
         pool.models().stream()
-                .filter(model -> !Sunset.over(model, pool.time().unixMillis()))
+                .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
                 .forEach(model -> data.add(json(model)));
         return Json.response(200, list);
     }
 
-    /** {@code GET /v1/models/{id}}: by id, or by a name that only one model has. */
-    HttpResponse model(String wanted) {
+    /** {@code GET /v1/models/{id}}: by id or unambiguous name. */
+    HttpResponse model(String name) {
         List<ModelStatus> found =
-                finder.find(wanted).stream()
-                        .filter(model -> !Sunset.over(model, pool.time().unixMillis()))
+                finder.find(name).stream()
+                        .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
                         .toList();
         if (found.size() == 1) {
             return Json.response(200, json(found.getFirst()));
         }
-        String sentence =
+        String message =
                 found.isEmpty()
                         ? "No such model is published; GET /v1/models lists those that are."
                         : "Several models have this name; use the full id from GET /v1/models.";
-        return OpenAiErrors.response(Problem.of(Problem.Kind.MODEL_NOT_FOUND, sentence));
+        return OpenAiErrors.response(Problem.of(Problem.Kind.MODEL_NOT_FOUND, message));
     }
 
     private ObjectNode json(ModelStatus model) {
@@ -76,16 +76,19 @@ final class PoolPages {
         return json;
     }
 
-    /** {@code GET /health/live}: the process answers. */
+    /** {@code GET /health/live}: the liveness check. */
     HttpResponse live() {
         ObjectNode json = Json.object();
         json.put("status", "live");
         return Json.response(200, json);
     }
 
-    /** {@code GET /health} and {@code /health/ready}: 200 when requests make sense, else 503. */
+    /**
+     * {@code GET /health} and {@code /health/ready}: 200 if the coordinator can serve requests,
+     * otherwise 503.
+     */
     HttpResponse ready() {
-        boolean ready = pool.ready();
+        boolean ready = pool.isReady();
         PoolStatus status = pool.status();
         ObjectNode json = Json.object();
         json.put("status", ready ? "ready" : "not ready");
@@ -98,18 +101,18 @@ final class PoolPages {
         json.put("coordinator", status.getCoordinatorId());
         json.put("leader", status.getLeaderId().isEmpty() ? null : status.getLeaderId());
         json.put("generation", status.getGeneration());
-        json.put("workers_present", PoolMetrics.present(status));
-        json.put("models_ready", PoolMetrics.ready(pool.models()));
+        json.put("workers_present", PoolMetrics.presentWorkers(status));
+        json.put("models_ready", PoolMetrics.readyModels(pool.models()));
         json.put("models_published", pool.models().size());
         return Json.response(ready ? 200 : 503, json);
     }
 
-    /** {@code GET /status}: who holds what, gaps, latencies, repairs. */
+    /** {@code GET /status}: placement, missing layers, latencies and repairs. */
     HttpResponse status(ServiceRequestContext context) {
         PoolStatus status = pool.status();
-        boolean named = onlookers.sight(context) == PageVisibility.NAMES;
+        boolean showNames = visibilityRules.visibility(context) == PageVisibility.NAMES;
         return Json.response(
-                200, StatusFields.of(named ? status : onlookers.names().hidden(status)));
+                200, StatusFields.of(showNames ? status : visibilityRules.names().redact(status)));
     }
 
     /** {@code GET /}. */

@@ -6,55 +6,57 @@ import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.proto.Problem;
 import java.util.function.Function;
 
-/** What the page of the pool is drawn from, open to pages that others build. */
+/** The HTTP endpoints behind the pool dashboard, also available to third-party pages. */
 final class PoolRoutes {
     static final String POOL = "/v1/pool";
     static final String MACHINES = "/v1/pool/machines";
     static final String EVENTS = "/v1/pool/events";
 
-    private final PoolMonitor watch;
-    private final VisibilityPolicy onlookers;
+    private final PoolMonitor monitor;
+    private final VisibilityPolicy visibilityRules;
 
-    PoolRoutes(PoolMonitor watch, VisibilityPolicy onlookers) {
-        this.watch = watch;
-        this.onlookers = onlookers;
+    PoolRoutes(PoolMonitor monitor, VisibilityPolicy visibilityRules) {
+        this.monitor = monitor;
+        this.visibilityRules = visibilityRules;
     }
 
-    /** Totals, models, events and activity. */
+    /** Returns a snapshot: totals, models, events and activity. */
     HttpResponse pool(ServiceRequestContext context) {
-        return seen(context, watch::picture);
+        return withVisibility(context, monitor::snapshot);
     }
 
-    /** The same, again whenever it has changed. */
+    /** Streams the snapshot whenever it changes. */
     HttpResponse events(ServiceRequestContext context) {
-        return seen(
+        return withVisibility(
                 context,
-                sight -> {
+                visibility -> {
                     context.clearRequestTimeout();
-                    return watch.events(sight);
+                    return monitor.events(visibility);
                 });
     }
 
     /** A page of machines: {@code ?first=0&count=50&search=}. */
     HttpResponse machines(ServiceRequestContext context) {
-        PageRequest wish;
+        PageRequest page;
         try {
-            wish = PageRequest.read(context);
-        } catch (InvalidRequestException wrong) {
-            return OpenAiErrors.response(wrong.problem());
+            page = PageRequest.parse(context);
+        } catch (InvalidRequestException invalid) {
+            return OpenAiErrors.response(invalid.problem());
         }
-        return seen(
-                context, sight -> watch.machines(sight, wish.first(), wish.count(), wish.search()));
+        return withVisibility(
+                context,
+                visibility ->
+                        monitor.machines(visibility, page.first(), page.count(), page.search()));
     }
 
-    private HttpResponse seen(
+    private HttpResponse withVisibility(
             ServiceRequestContext context, Function<PageVisibility, HttpResponse> response) {
-        PageVisibility sight = onlookers.sight(context);
-        return sight == PageVisibility.NOTHING
+        PageVisibility visibility = visibilityRules.visibility(context);
+        return visibility == PageVisibility.NOTHING
                 ? OpenAiErrors.response(
                         Problem.of(
                                 Problem.Kind.UNAUTHORIZED,
                                 "This pool shows itself to callers with an API key only."))
-                : response.apply(sight);
+                : response.apply(visibility);
     }
 }

@@ -11,116 +11,119 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where the chats rest whose last answer is complete: so that the next turn of one can go on in its
- * session, and others of its account begin with what it began with. Soft state, lost with the
- * process; losing it costs computing a chat's beginning again.
+ * Tracks where the sessions of finished chats are cached, so that a chat's next turn can continue
+ * its session and other requests of the account can reuse its prefix. This is soft state: losing it
+ * only costs recomputing a prefix.
  *
- * <p>Nothing readable is kept, only keyed hashes (see {@link PrefixHasher}). A chat is taken out
- * when its next turn begins, so that no two requests run in one session. A hash that fits does not
- * have to be right: the head compares tokens, and what differs is computed anew. Thread-safe.
+ * <p>It stores keyed hashes (see {@link PrefixHasher}) and never text. A chat is removed when its
+ * next turn starts, so that two requests never run in one session. A false match is harmless,
+ * because the head compares tokens and recomputes what differs. Thread-safe.
  */
 final class PrefixCacheIndex {
-    private final int most;
+    private final int maxEntries;
     private final Map<ByteBuffer, Entry> entries = new LinkedHashMap<>();
-    private final Map<ByteBuffer, Entry> openings = new LinkedHashMap<>();
+    private final Map<ByteBuffer, Entry> sharedPrefixes = new LinkedHashMap<>();
 
     /**
-     * A session that rests.
+     * A session cached on workers.
      *
-     * @param epoch number of its last route
+     * @param epoch the epoch of its last route
      * @param holders the stages of that route
-     * @param mark what its ticket says of whom it is for
+     * @param cacheScope the opaque owner tag in its ticket
      */
-    record CachedSession(SessionId session, int epoch, List<PreferredStage> holders, String mark) {}
+    record CachedSession(
+            SessionId session, int epoch, List<PreferredStage> holders, String cacheScope) {}
 
-    private record Entry(CachedSession rested, long untilMillis) {
-        boolean rests(long nowMillis) {
-            return nowMillis - untilMillis < 0;
+    private record Entry(CachedSession cached, long expiresAtMillis) {
+        boolean isLive(long nowMillis) {
+            return nowMillis - expiresAtMillis < 0;
         }
     }
 
     /**
-     * @param most chats that are remembered; those that ended longest ago are forgotten first
-     */
-    PrefixCacheIndex(int most) {
-        this.most = most;
-    }
-
-    /** Takes out the chat that shares most of its messages with the beginning of this one. */
-    synchronized @Nullable CachedSession take(PrefixHasher trail, long nowMillis) {
-        forgetOld(nowMillis);
-        for (ByteBuffer hash : trail.beginnings()) {
-            Entry entry = entries.remove(hash);
-            if (entry != null && entry.rests(nowMillis)) {
-                return entry.rested();
-            }
-        }
-        return null;
-    }
-
-    /** A chat's answer is complete: its session rests along {@code route} for so long. */
-    synchronized void put(PrefixHasher trail, Ticket route, long nowMillis, int restMillis) {
-        forgetOld(nowMillis);
-        ByteBuffer hash = trail.answered();
-        if (hash != null) {
-            put(entries, hash, new Entry(rested(route), nowMillis + restMillis));
-        }
-    }
-
-    /** A session that begins so has a route, and may rest there for so long. */
-    synchronized void begun(SharedPrefix opening, Ticket route, long nowMillis, int restMillis) {
-        forgetOld(nowMillis);
-        for (ByteBuffer hash : opening.hashes()) {
-            put(openings, hash, new Entry(rested(route), nowMillis + restMillis));
-        }
-    }
-
-    /**
-     * Workers that hold what the account's other sessions began with, if that is long enough to
-     * prefer them.
+     * Creates an empty index.
      *
-     * @return null if nothing is known to begin so
+     * @param maxEntries the number of chats to remember; the oldest are evicted first
      */
-    synchronized @Nullable List<PreferredStage> holders(SharedPrefix opening, long nowMillis) {
-        forgetOld(nowMillis);
-        for (ByteBuffer hash : opening.hashes()) {
-            Entry entry = openings.get(hash);
-            if (entry != null && entry.rests(nowMillis)) {
-                boolean isShort = hash.equals(opening.hashes().getLast());
-                return isShort ? List.of() : entry.rested().holders();
+    PrefixCacheIndex(int maxEntries) {
+        this.maxEntries = maxEntries;
+    }
+
+    /**
+     * Removes and returns the cached session with the longest prefix of this request; null if none.
+     */
+    synchronized @Nullable CachedSession take(PrefixHasher hasher, long nowMillis) {
+        evictExpired(nowMillis);
+        for (ByteBuffer hash : hasher.prefixHashes()) {
+            Entry entry = entries.remove(hash);
+            if (entry != null && entry.isLive(nowMillis)) {
+                return entry.cached();
             }
         }
         return null;
     }
 
-    private static CachedSession rested(Ticket route) {
-        return new CachedSession(
-                route.session(), route.epoch(), PreferredStage.along(route), route.account());
-    }
-
-    private void put(Map<ByteBuffer, Entry> where, ByteBuffer hash, Entry entry) {
-        where.remove(hash);
-        where.put(hash, entry);
-        if (where.size() > most) {
-            where.remove(where.keySet().iterator().next());
+    /** Records that a finished chat's session is cached along {@code route}. */
+    synchronized void put(PrefixHasher hasher, Ticket route, long nowMillis, int ttlMillis) {
+        evictExpired(nowMillis);
+        ByteBuffer hash = hasher.finish();
+        if (hash != null) {
+            put(entries, hash, new Entry(toCachedSession(route), nowMillis + ttlMillis));
         }
     }
 
-    /** Chats remembered. */
+    /** Records that a session with this prefix runs, and may be cached, along {@code route}. */
+    synchronized void putSharedPrefix(
+            SharedPrefix prefix, Ticket route, long nowMillis, int ttlMillis) {
+        evictExpired(nowMillis);
+        for (ByteBuffer hash : prefix.hashes()) {
+            put(sharedPrefixes, hash, new Entry(toCachedSession(route), nowMillis + ttlMillis));
+        }
+    }
+
+    /**
+     * Returns the workers that hold the prefix from the account's other sessions.
+     *
+     * @return empty if the match is too short to prefer them; null if there is no match
+     */
+    synchronized @Nullable List<PreferredStage> holders(SharedPrefix prefix, long nowMillis) {
+        evictExpired(nowMillis);
+        for (ByteBuffer hash : prefix.hashes()) {
+            Entry entry = sharedPrefixes.get(hash);
+            if (entry != null && entry.isLive(nowMillis)) {
+                boolean isShort = hash.equals(prefix.hashes().getLast());
+                return isShort ? List.of() : entry.cached().holders();
+            }
+        }
+        return null;
+    }
+
+    private static CachedSession toCachedSession(Ticket route) {
+        return new CachedSession(
+                route.session(), route.epoch(), PreferredStage.fromRoute(route), route.account());
+    }
+
+    private void put(Map<ByteBuffer, Entry> map, ByteBuffer hash, Entry entry) {
+        map.remove(hash);
+        map.put(hash, entry);
+        if (map.size() > maxEntries) {
+            map.remove(map.keySet().iterator().next());
+        }
+    }
+
+    /** The number of chats remembered. */
     synchronized int size() {
         return entries.size();
     }
 
-    private void forgetOld(long nowMillis) {
-        forgetOld(entries.values().iterator(), nowMillis);
-        forgetOld(openings.values().iterator(), nowMillis);
+    private void evictExpired(long nowMillis) {
+        evictExpired(entries.values().iterator(), nowMillis);
+        evictExpired(sharedPrefixes.values().iterator(), nowMillis);
     }
 
-    /**
-     * The longest remembered come first, so that only those are looked at that go, and one more.
-     */
-    private static void forgetOld(Iterator<Entry> oldestFirst, long nowMillis) {
-        while (oldestFirst.hasNext() && !oldestFirst.next().rests(nowMillis)) {
+    /** Entries are oldest first, so the scan stops at the first live one. */
+    private static void evictExpired(Iterator<Entry> oldestFirst, long nowMillis) {
+        while (oldestFirst.hasNext() && !oldestFirst.next().isLive(nowMillis)) {
             oldestFirst.remove();
         }
     }

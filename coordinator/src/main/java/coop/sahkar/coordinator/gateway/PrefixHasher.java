@@ -8,22 +8,22 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What was said to a model, as a chain of hashes by which its continuation is known again. Account
- * and model come first, and each link is hashed with all before it. The hashes are keyed, with a
- * key of this process, so that what is kept neither shows nor lets others test what was said. The
- * answer is hashed as it passes. Owned by one thread.
+ * Hashes a request and its output into a chain by which a later continuation is recognized. The
+ * account and model come first, and each hash covers everything before it. The hashes use a
+ * per-process key, so they neither reveal the text nor let anyone test a guess. Output is hashed as
+ * it streams. Confined to one thread.
  */
 sealed interface PrefixHasher permits ChatPrefixHasher, PromptPrefixHasher {
     /**
-     * Hashes what a request says.
+     * Hashes a request.
      *
-     * @param account whose request it is: nobody goes on in another's
+     * @param account the request's account; sessions are never shared across accounts
      */
     static PrefixHasher of(HmacSecret key, String account, GenerateRequest request) {
         HashChain chain = new HashChain(key);
-        chain.sayWhole(request.hasChat() ? "chat" : "prompt");
-        chain.sayWhole(account);
-        chain.sayWhole(request.getModel());
+        chain.updateWithLength(request.hasChat() ? "chat" : "prompt");
+        chain.updateWithLength(account);
+        chain.updateWithLength(request.getModel());
         return request.hasChat()
                 ? ChatPrefixHasher.of(chain, request.getChat())
                 : PromptPrefixHasher.of(
@@ -33,18 +33,18 @@ sealed interface PrefixHasher permits ChatPrefixHasher, PromptPrefixHasher {
                                 : request.getPrompt());
     }
 
-    /** The answer begins: how its model writes calls is known. */
-    void started(Started started);
+    /** Called when generation starts and the model's tool call syntax is known. */
+    void onStarted(Started started);
 
-    /** The answer goes on. */
-    void answer(String text);
+    /** Hashes more generated text. */
+    void appendOutput(String text);
 
     /**
-     * Where a request that goes on is to look, now that the answer is complete; null when all is
-     * too short for that.
+     * Ends the output and returns the hash that a continuation will look up; null if the text is
+     * too short.
      */
-    @Nullable ByteBuffer answered();
+    @Nullable ByteBuffer finish();
 
-    /** Hashes of the beginnings that may have been answered before, the longest first. */
-    List<ByteBuffer> beginnings();
+    /** Returns the hashes of the request's prefixes that may be cached, longest first. */
+    List<ByteBuffer> prefixHashes();
 }

@@ -9,79 +9,79 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One chat's turn: the session it can go on in, or the workers that hold what it begins with, and
- * where its own will be found by the next.
+ * Prefix caching for one request: finds the session that it can continue or the workers that hold
+ * its prefix, and registers its own session for the next turn.
  */
 final class PrefixReuse {
-    private final PrefixCacheIndex conversations;
-    private final PrefixHasher trail;
-    private final SharedPrefix opening;
-    private final int restMillis;
-    private final @Nullable CachedSession before;
+    private final PrefixCacheIndex index;
+    private final PrefixHasher hasher;
+    private final SharedPrefix sharedPrefix;
+    private final int cacheMillis;
+    private final @Nullable CachedSession previousTurn;
     private final @Nullable List<PreferredStage> holders;
 
     private PrefixReuse(
-            PrefixCacheIndex conversations,
-            PrefixHasher trail,
-            SharedPrefix opening,
-            int restMillis,
+            PrefixCacheIndex index,
+            PrefixHasher hasher,
+            SharedPrefix sharedPrefix,
+            int cacheMillis,
             long nowMillis) {
-        this.conversations = conversations;
-        this.trail = trail;
-        this.opening = opening;
-        this.restMillis = restMillis;
-        this.before = conversations.take(trail, nowMillis);
-        this.holders = conversations.holders(opening, nowMillis);
+        this.index = index;
+        this.hasher = hasher;
+        this.sharedPrefix = sharedPrefix;
+        this.cacheMillis = cacheMillis;
+        this.previousTurn = index.take(hasher, nowMillis);
+        this.holders = index.holders(sharedPrefix, nowMillis);
     }
 
-    /** Takes out the session that the chat can go on in, if one rests. */
+    /** Looks up the request and claims the cached session that it can continue, if any. */
     static PrefixReuse of(
-            PrefixCacheIndex conversations,
-            PrefixHasher trail,
-            SharedPrefix opening,
-            int restMillis,
+            PrefixCacheIndex index,
+            PrefixHasher hasher,
+            SharedPrefix sharedPrefix,
+            int cacheMillis,
             long nowMillis) {
-        return new PrefixReuse(conversations, trail, opening, restMillis, nowMillis);
+        return new PrefixReuse(index, hasher, sharedPrefix, cacheMillis, nowMillis);
     }
 
     /**
-     * What is wanted of the turn's first route: to go on in the session that rests, or to begin
-     * where others began alike.
+     * Adjusts the first route request to continue the cached session, or to prefer the workers that
+     * hold the shared prefix.
      */
-    RouteQuery wish(RouteQuery fresh) {
-        CachedSession rested = before;
-        if (fresh.session() != null) {
-            return fresh;
+    RouteQuery applyTo(RouteQuery request) {
+        CachedSession cached = previousTurn;
+        if (request.session() != null) {
+            return request;
         }
-        if (rested != null) {
-            return fresh.marked(rested.mark())
-                    .goingOnIn(rested.session(), rested.epoch(), rested.holders());
+        if (cached != null) {
+            return request.withCacheScope(cached.cacheScope())
+                    .resuming(cached.session(), cached.epoch(), cached.holders());
         }
-        RouteQuery marked = fresh.marked(opening.mark());
-        return holders == null ? marked : marked.beginningAt(holders);
+        RouteQuery scoped = request.withCacheScope(sharedPrefix.cacheScope());
+        return holders == null ? scoped : scoped.withSharedPrefix(holders);
     }
 
-    /** It has a route: others may begin with what it begins with. */
-    void drawn(Ticket route, long nowMillis) {
-        conversations.begun(opening, route, nowMillis, restMillis);
+    /** Registers the route, so that other requests can reuse this prefix. */
+    void onRoute(Ticket route, long nowMillis) {
+        index.putSharedPrefix(sharedPrefix, route, nowMillis, cacheMillis);
     }
 
-    /** How long the workers may keep the session. */
-    int restMillis() {
-        return restMillis;
+    /** How long the workers may cache the session. */
+    int cacheMillis() {
+        return cacheMillis;
     }
 
-    /** The answer goes on. */
-    void heard(GenerationEvent event) {
+    /** Hashes the generated text. */
+    void onEvent(GenerationEvent event) {
         if (event.hasStarted()) {
-            trail.started(event.getStarted());
+            hasher.onStarted(event.getStarted());
         }
-        trail.answer(event.getDelta().getText());
+        hasher.appendOutput(event.getDelta().getText());
     }
 
-    /** The answer is complete, and the session rests along this route. */
-    void finished(Ticket route, long nowMillis) {
-        conversations.put(trail, route, nowMillis, restMillis);
-        drawn(route, nowMillis);
+    /** Registers the finished session as cached along this route. */
+    void onFinished(Ticket route, long nowMillis) {
+        index.put(hasher, route, nowMillis, cacheMillis);
+        onRoute(route, nowMillis);
     }
 }

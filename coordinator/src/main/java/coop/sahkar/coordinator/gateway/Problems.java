@@ -11,11 +11,11 @@ import coop.sahkar.proto.v1.GenerationFailed;
 import io.grpc.Status;
 import java.util.Locale;
 
-/** Problems between the wire, gRPC statuses and the domain. */
+/** Creates the gateway's {@link Problem}s, and converts from gRPC statuses and to wire events. */
 public final class Problems {
     private Problems() {}
 
-    /** The last event of a generation that failed. */
+    /** Returns the final event of a failed generation. */
     static GenerationEvent failedEvent(Problem problem, String workerId) {
         return GenerationEvent.newBuilder()
                 .setFailed(
@@ -25,27 +25,27 @@ public final class Problems {
                 .build();
     }
 
-    /** Why a generation failed, as metrics and traces call it, such as {@code worker_lost}. */
+    /** Returns the failure's label for metrics and traces, such as {@code worker_lost}. */
     static String label(GenerationFailed failed) {
         String code = failed.getProblem().getCode().name();
         return code.replace("PROBLEM_CODE_", "").toLowerCase(Locale.ROOT);
     }
 
     /**
-     * What a head said, as the gateway's caller should see it: a worker that refuses our ticket,
-     * does not know the model it was placed with, or speaks another protocol is a lost worker, not
-     * a fault of the caller. A compute fault keeps its cause.
+     * Translates a head's error for the caller. A worker that rejects the ticket, does not know its
+     * assigned model or speaks another protocol counts as lost, and not as the caller's error. A
+     * compute fault keeps its cause.
      */
-    public static Problem ofHead(Problem said, String worker) {
-        if (ComputeFaults.matches(said)) {
-            return ComputeFaults.of(said.message());
+    public static Problem fromHead(Problem reported, String worker) {
+        if (ComputeFaults.matches(reported)) {
+            return ComputeFaults.of(reported.message());
         }
-        return switch (said.kind()) {
+        return switch (reported.kind()) {
             case UNAUTHORIZED, PROTOCOL, NOT_LEADER, MODEL_NOT_FOUND, CANCELLED, RATE_LIMITED ->
                     Problem.of(
                             Problem.Kind.WORKER_LOST,
                             "Worker %s did not serve the request: %s"
-                                    .formatted(worker, said.message()));
+                                    .formatted(worker, reported.message()));
             case INVALID_REQUEST,
                     CONTEXT_LENGTH_EXCEEDED,
                     OVERLOADED,
@@ -53,18 +53,19 @@ public final class Problems {
                     WORKER_LOST,
                     DEADLINE_EXCEEDED,
                     INTERNAL ->
-                    said;
+                    reported;
         };
     }
 
-    /** A call to a head that ended without a last event. */
-    static Problem ofStatus(Status status, String worker) {
+    /** Translates the status of a head call that ended without a final event. */
+    static Problem fromStatus(Status status, String worker) {
         return switch (status.getCode()) {
             case RESOURCE_EXHAUSTED ->
                     Problem.of(Problem.Kind.OVERLOADED, "Worker %s is full.".formatted(worker));
-            case DEADLINE_EXCEEDED -> deadline();
-            case UNAVAILABLE -> lost("Worker %s was lost or cannot be reached.".formatted(worker));
-            case OK -> lost("Worker %s ended an answer in the middle.".formatted(worker));
+            case DEADLINE_EXCEEDED -> deadlineExceeded();
+            case UNAVAILABLE ->
+                    workerLost("Worker %s was lost or cannot be reached.".formatted(worker));
+            case OK -> workerLost("Worker %s ended an answer in the middle.".formatted(worker));
             case CANCELLED,
                     UNKNOWN,
                     INVALID_ARGUMENT,
@@ -78,12 +79,11 @@ public final class Problems {
                     INTERNAL,
                     DATA_LOSS,
                     UNAUTHENTICATED ->
-                    lost("Worker %s broke off (%s).".formatted(worker, status.getCode()));
+                    workerLost("Worker %s broke off (%s).".formatted(worker, status.getCode()));
         };
     }
 
-    /** This coordinator takes nothing new. */
-    static Problem coordinatorStops() {
+    static Problem coordinatorStopping() {
         return new Problem(
                 Problem.Kind.NOT_LEADER,
                 "This coordinator is stopping; ask another one, or try again soon.",
@@ -91,8 +91,8 @@ public final class Problems {
                 1_000);
     }
 
-    /** A coordinator that counts nothing because another one does. */
-    static Problem notLeading() {
+    /** This coordinator does not track usage, because it is not the leader. */
+    static Problem notLeader() {
         return new Problem(
                 Problem.Kind.NOT_LEADER,
                 "Another coordinator leads and counts what is used; ask that one.",
@@ -100,8 +100,8 @@ public final class Problems {
                 1_000);
     }
 
-    /** A caller has used what its tier allows. */
-    static Problem limited(Tier tier, LimitDecision.Refused refused) {
+    /** The caller has reached a limit of its tier. */
+    static Problem rateLimited(Tier tier, LimitDecision.Refused refused) {
         long allowed =
                 switch (refused.limit()) {
                     case REQUESTS_PER_MINUTE -> tier.requestsPerMinute();
@@ -109,41 +109,39 @@ public final class Problems {
                     case TOKENS_PER_DAY -> tier.tokensPerDay();
                     case CONCURRENT_SESSIONS -> tier.concurrentSessions();
                 };
-        int retryMillis = (int) Math.min(Integer.MAX_VALUE, refused.retryMillis());
+        int retryMillis = (int) Math.min(Integer.MAX_VALUE, refused.retryAfterMillis());
         return new Problem(
                 Problem.Kind.RATE_LIMITED,
                 "The limit of %d %s for tier '%s' is reached; try again in %s."
                         .formatted(
                                 allowed,
-                                refused.limit().words(),
+                                refused.limit().label(),
                                 tier.name(),
                                 SpokenTime.of(retryMillis)),
                 "",
                 retryMillis);
     }
 
-    /** As many requests wait as may. */
     static Problem queueFull(int retryMillis) {
         return new Problem(
                 Problem.Kind.OVERLOADED,
                 "All workers are busy, and the queue, or your part of it, is full; try again in %d s."
-                        .formatted(seconds(retryMillis)),
+                        .formatted(ceilSeconds(retryMillis)),
                 "",
                 retryMillis);
     }
 
-    /** A request waited for room in vain. */
-    static Problem waitedTooLong(int waitedMillis, int retryMillis) {
+    static Problem queueTimeout(int waitedMillis, int retryMillis) {
         return new Problem(
                 Problem.Kind.OVERLOADED,
                 "All workers were busy for %d s; try again in %d s."
-                        .formatted(seconds(waitedMillis), seconds(retryMillis)),
+                        .formatted(ceilSeconds(waitedMillis), ceilSeconds(retryMillis)),
                 "",
                 retryMillis);
     }
 
-    /** The same problem, to be tried again no sooner than said. */
-    static Problem later(Problem problem, int retryMillis) {
+    /** Returns the problem with a retry delay of at least {@code retryMillis}. */
+    static Problem withMinRetryDelay(Problem problem, int retryMillis) {
         return new Problem(
                 problem.kind(),
                 problem.message(),
@@ -151,30 +149,27 @@ public final class Problems {
                 Math.max(retryMillis, problem.retryAfterMillis()));
     }
 
-    private static int seconds(int millis) {
+    private static int ceilSeconds(int millis) {
         return (int) ((millis + 999L) / 1_000);
     }
 
-    /** A reader that takes nothing is given up. */
-    static Problem slowReader(int millis) {
+    static Problem slowClient(int millis) {
         return Problem.of(
                 Problem.Kind.CANCELLED,
                 "The reader took nothing for %d s.".formatted(millis / 1000));
     }
 
-    /** A fault of ours. */
+    /** An internal error of the gateway. */
     static Problem gatewayFailed() {
         return Problem.of(
                 Problem.Kind.INTERNAL, "The gateway failed; its log says more. Try again.");
     }
 
-    /** A worker is lost. */
-    public static Problem lost(String sentence) {
-        return Problem.of(Problem.Kind.WORKER_LOST, sentence);
+    public static Problem workerLost(String message) {
+        return Problem.of(Problem.Kind.WORKER_LOST, message);
     }
 
-    /** The caller's deadline passed. */
-    static Problem deadline() {
+    static Problem deadlineExceeded() {
         return Problem.of(
                 Problem.Kind.DEADLINE_EXCEEDED,
                 "The request's deadline passed before it was done.");

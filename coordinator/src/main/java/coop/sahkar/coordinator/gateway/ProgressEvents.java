@@ -10,48 +10,50 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * What happens behind an answer, for a reader who asked to hear of it: the place in the queue, how
- * much of the prompt is read, which machines answer, and that others take over. Each is an event of
- * the stream like any other, with {@code "object": "sahkar.progress"} and no choices. Guarded by
- * the answer that owns it.
+ * Progress events for a client that asked for them: queue position, prefill progress, the route,
+ * and route repairs. Each is an ordinary stream event with {@code "object": "sahkar.progress"} and
+ * no choices. Guarded by the response that owns this object.
  */
 final class ProgressEvents {
-    /** The request's header that asks for it. */
-    static final String ASK = "x-sahkar-progress";
+    /** The request header that enables progress events. */
+    static final String REQUEST_HEADER = "x-sahkar-progress";
 
     private static final int PING_MILLIS = 1_000;
     private static final int HEADERS_MILLIS = 300;
 
     private final AdmissionController admission;
-    private final @Nullable UnaryOperator<String> names;
+    private final @Nullable UnaryOperator<String> workerNames;
     private AdmissionController.@Nullable Applicant run;
     private int promptTokens;
 
     /**
-     * @param names what the reader calls a machine, by its id; null if routes are not told
+     * Creates the progress events of one response.
+     *
+     * @param workerNames maps a worker id to the name shown to the client; null if routes are
+     *     hidden
      */
-    ProgressEvents(AdmissionController admission, @Nullable UnaryOperator<String> names) {
+    ProgressEvents(AdmissionController admission, @Nullable UnaryOperator<String> workerNames) {
         this.admission = admission;
-        this.names = names;
+        this.workerNames = workerNames;
     }
 
-    /** Who waits for what happens wants to hear of it soon. */
-    static GatewayTimeouts eager(GatewayTimeouts usual) {
-        return usual.withPings(PING_MILLIS, HEADERS_MILLIS);
+    /** Shortens the ping and header delays so that progress arrives promptly. */
+    static GatewayTimeouts withFastPings(GatewayTimeouts defaults) {
+        return defaults.withPings(PING_MILLIS, HEADERS_MILLIS);
     }
 
-    void begun(AdmissionController.Applicant asking) {
-        run = asking;
+    void onRunBegin(AdmissionController.Applicant newRun) {
+        run = newRun;
     }
 
-    /** What an event is to the reader, if it is no part of the answer. */
-    List<HttpData> of(GenerationEvent event) {
+    /** Returns the progress events, if any, for a generation event. */
+    List<HttpData> eventsFor(GenerationEvent event) {
         return switch (event.getEventCase()) {
             case STARTED -> {
                 promptTokens = event.getStarted().getPromptTokens();
-                yield route(event.getStarted().getRouteList());
+                yield routeEvents(event.getStarted().getRouteList());
             }
-            case REROUTED -> route(event.getRerouted().getRouteList());
+            case REROUTED -> routeEvents(event.getRerouted().getRouteList());
             case PREFILLED -> {
                 ObjectNode json = progress("reading");
                 json.put("done", event.getPrefilled().getPositions());
@@ -62,32 +64,36 @@ final class ProgressEvents {
         };
     }
 
-    private List<HttpData> route(List<RouteStageMessage> stages) {
-        UnaryOperator<String> called = names;
-        if (called == null || stages.isEmpty()) {
+    private List<HttpData> routeEvents(List<RouteStageMessage> stages) {
+        UnaryOperator<String> displayName = workerNames;
+        if (displayName == null || stages.isEmpty()) {
             return List.of();
         }
         ObjectNode json = progress("answering");
         ArrayNode route = json.putArray("route");
         for (RouteStageMessage stage : stages) {
-            ObjectNode one = route.addObject().put("machine", called.apply(stage.getWorkerId()));
-            one.putArray("blocks").add(stage.getSpan().getFirst()).add(stage.getSpan().getEnd());
+            ObjectNode stageJson =
+                    route.addObject().put("machine", displayName.apply(stage.getWorkerId()));
+            stageJson
+                    .putArray("blocks")
+                    .add(stage.getSpan().getFirst())
+                    .add(stage.getSpan().getEnd());
         }
         return List.of(OpenAiFormat.event(Json.bytes(json)));
     }
 
     /**
-     * Nothing has come for a while.
+     * Returns the event to send after a period of silence.
      *
-     * @param why in a sentence, where there is no route; else empty
+     * @param reason the reason why there is no route; otherwise empty
      */
-    HttpData waits(String why) {
-        int place = run == null ? 0 : admission.place(run);
-        if (place > 0) {
-            return OpenAiFormat.event(Json.bytes(progress("waiting").put("place", place)));
+    HttpData waitingEvent(String reason) {
+        int queuePosition = run == null ? 0 : admission.queuePosition(run);
+        if (queuePosition > 0) {
+            return OpenAiFormat.event(Json.bytes(progress("waiting").put("place", queuePosition)));
         }
-        return why.isEmpty()
-                ? ApiFormat.comment(why)
+        return reason.isEmpty()
+                ? ApiFormat.pingComment(reason)
                 : OpenAiFormat.event(Json.bytes(progress("mending")));
     }
 

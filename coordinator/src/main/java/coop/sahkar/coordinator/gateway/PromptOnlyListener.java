@@ -4,23 +4,26 @@ import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerationEvent;
 
-/** Keeps from a reader what the model says: he wants to hear of the prompt alone. */
+/**
+ * Suppresses the generated output for a client that asked only about the prompt ({@code max_tokens:
+ * 0}).
+ */
 final class PromptOnlyListener extends ForwardingListener {
-    PromptOnlyListener(GenerationListener reader) {
-        super(reader);
+    PromptOnlyListener(GenerationListener delegate) {
+        super(delegate);
     }
 
     @Override
-    public void event(GenerationEvent event) {
-        GenerationEvent.Builder changed = event.toBuilder();
+    public void onEvent(GenerationEvent event) {
+        GenerationEvent.Builder builder = event.toBuilder();
         if (event.hasDelta()) {
-            changed.setDelta(Delta.newBuilder().setPosition(event.getDelta().getPosition()));
+            builder.setDelta(Delta.newBuilder().setPosition(event.getDelta().getPosition()));
         } else if (event.hasFinished()) {
-            changed.getFinishedBuilder()
+            builder.getFinishedBuilder()
                     .setCompletionTokens(0)
                     .setStop("")
                     .setReason(FinishReason.FINISH_REASON_LENGTH);
         }
-        super.event(changed.build());
+        super.onEvent(builder.build());
     }
 }

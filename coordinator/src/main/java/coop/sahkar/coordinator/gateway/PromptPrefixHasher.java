@@ -9,65 +9,65 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The trail of a plain prompt, which has no messages: one link for every so many bytes of prompt
- * and answer. What goes on in it begins with the same bytes, and so has the same links.
+ * Hashes the prefixes of a plain prompt and its completion, one per fixed-size chunk. A
+ * continuation starts with the same bytes and so has the same hashes.
  */
 final class PromptPrefixHasher implements PrefixHasher {
-    /** Bytes of one link. What is shorter does not rest: it is computed in no time. */
-    static final int LINK_BYTES = 128;
+    /** Bytes per hash. Shorter texts are not cached, since recomputing them is cheap. */
+    static final int CHUNK_BYTES = 128;
 
-    /** Beginnings that are looked for: of a longer prompt only those that lack little of it. */
-    private static final int MOST_BEGINNINGS = 1024;
+    /** How many prefixes are looked up; for a longer prompt, only the longest ones. */
+    private static final int MAX_PREFIXES = 1024;
 
-    private final Deque<ByteBuffer> beginnings = new ArrayDeque<>();
+    private final Deque<ByteBuffer> prefixHashes = new ArrayDeque<>();
     private final HashChain chain;
-    private int filled;
+    private int chunkFill;
 
     private PromptPrefixHasher(HashChain chain) {
         this.chain = chain;
     }
 
-    /** Goes on in a chain that has said whose prompt it is and for which model. */
+    /** Hashes a prompt into a chain that already covers the account and the model. */
     static PromptPrefixHasher of(HashChain chain, String prompt) {
-        PromptPrefixHasher trail = new PromptPrefixHasher(chain);
-        trail.answer(prompt);
-        return trail;
+        PromptPrefixHasher hasher = new PromptPrefixHasher(chain);
+        hasher.appendOutput(prompt);
+        return hasher;
     }
 
-    /** Nothing in plain text is a call. */
+    /** Plain completions have no tool calls to parse. */
     @Override
-    public void started(Started started) {}
+    public void onStarted(Started started) {}
 
     @Override
-    public void answer(String text) {
+    public void appendOutput(String text) {
         byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
         int from = 0;
         while (from < bytes.length) {
-            int count = Math.min(bytes.length - from, LINK_BYTES - filled);
-            chain.say(bytes, from, count);
+            int count = Math.min(bytes.length - from, CHUNK_BYTES - chunkFill);
+            chain.update(bytes, from, count);
             from += count;
-            filled += count;
-            if (filled == LINK_BYTES) {
-                link();
+            chunkFill += count;
+            if (chunkFill == CHUNK_BYTES) {
+                endChunk();
             }
         }
     }
 
     @Override
-    public @Nullable ByteBuffer answered() {
-        return beginnings.peekFirst();
+    public @Nullable ByteBuffer finish() {
+        return prefixHashes.peekFirst();
     }
 
     @Override
-    public List<ByteBuffer> beginnings() {
-        return List.copyOf(beginnings);
+    public List<ByteBuffer> prefixHashes() {
+        return List.copyOf(prefixHashes);
     }
 
-    private void link() {
-        filled = 0;
-        beginnings.addFirst(chain.link());
-        if (beginnings.size() > MOST_BEGINNINGS) {
-            beginnings.removeLast();
+    private void endChunk() {
+        chunkFill = 0;
+        prefixHashes.addFirst(chain.nextHash());
+        if (prefixHashes.size() > MAX_PREFIXES) {
+            prefixHashes.removeLast();
         }
     }
 }

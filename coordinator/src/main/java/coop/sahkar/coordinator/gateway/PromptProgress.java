@@ -6,22 +6,24 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
-/** How much of a prompt is read, as llama-server tells whoever asks with return_progress. */
+/** Reports prefill progress as llama-server does for requests with {@code return_progress}. */
 final class PromptProgress {
-    /** The field of an answer that has it. */
-    static final String NAME = "prompt_progress";
+    /** The response field that holds the progress. */
+    static final String FIELD = "prompt_progress";
 
     private final Time time;
-    private final long begunNanos;
+    private final long startNanos;
     private int total;
 
     PromptProgress(Time time) {
         this.time = time;
-        this.begunNanos = time.nanoTime();
+        this.startNanos = time.nanoTime();
     }
 
-    /** What an event says of it; null if nothing. What is remembered counts as read. */
-    @Nullable ObjectNode of(GenerationEvent event) {
+    /**
+     * Returns the progress for an event, or null if it has none. Cached tokens count as processed.
+     */
+    @Nullable ObjectNode toJson(GenerationEvent event) {
         if (event.hasStarted()) {
             total = event.getStarted().getPromptTokens();
         } else if (!event.hasPrefilled()) {
@@ -31,6 +33,6 @@ final class PromptProgress {
                 .put("total", total)
                 .put("cache", 0)
                 .put("processed", event.getPrefilled().getPositions())
-                .put("time_ms", TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - begunNanos));
+                .put("time_ms", TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - startNanos));
     }
 }

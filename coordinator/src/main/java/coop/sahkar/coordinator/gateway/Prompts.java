@@ -9,29 +9,29 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
 /**
- * The prompts of a request to {@code /v1/completions} beside its first.
+ * The additional prompts and the prompt options of a {@code /v1/completions} request.
  *
- * @param others what to generate for each
- * @param echo whether prompts stand before their answers
- * @param told how, for each prompt; empty until that is known
- * @param silent whether no answer is wanted, only what is known of the prompts
- * @param gap what follows the prompts, where their models are to fill in; null if nothing does
+ * @param others the generation requests for the prompts after the first
+ * @param echo whether prompts are returned before their completions
+ * @param echoes how to echo each prompt; empty until resolved
+ * @param promptOnly whether the caller wants only the prompt's data and no completion
+ * @param fillInMiddle the fill-in-the-middle fields; null for a plain completion
  */
 record Prompts(
         List<GenerateRequest> others,
         boolean echo,
-        List<Echo> told,
-        boolean silent,
-        @Nullable FillInMiddle gap) {
-    /** The text of a prompt that may have pictures beside it, in llama-server's words. */
-    private static final String WRAPPED = "prompt_string";
+        List<Echo> echoes,
+        boolean promptOnly,
+        @Nullable FillInMiddle fillInMiddle) {
+    /** llama-server's field for the text of a prompt that may come with images. */
+    private static final String PROMPT_STRING_FIELD = "prompt_string";
 
     static final Prompts NONE = new Prompts(List.of(), false, List.of(), false, null);
 
     /**
-     * Reads a text, a list of token ids, or several of them.
+     * Parses a string, an array of token ids, or an array of either.
      *
-     * @return what puts each into a request; at least one
+     * @return one setter per prompt that puts it into a request; at least one
      */
     static List<Consumer<GenerateRequest.Builder>> read(@Nullable JsonNode prompt) {
         if (prompt == null) {
@@ -39,31 +39,31 @@ record Prompts(
                     "prompt", "prompt is missing; give some text to go on from.");
         }
         if (!prompt.isArray() || (!prompt.isEmpty() && prompt.get(0).isNumber())) {
-            return List.of(one(prompt, "prompt"));
+            return List.of(readOne(prompt, "prompt"));
         }
-        if (prompt.isEmpty() || prompt.size() > GatewayLimits.MAX_TEXTS) {
+        if (prompt.isEmpty() || prompt.size() > GatewayLimits.MAX_INPUTS) {
             throw new InvalidRequestException(
                     "prompt",
-                    "prompt must hold 1 to %d prompts.".formatted(GatewayLimits.MAX_TEXTS));
+                    "prompt must hold 1 to %d prompts.".formatted(GatewayLimits.MAX_INPUTS));
         }
-        List<Consumer<GenerateRequest.Builder>> all = new ArrayList<>();
+        List<Consumer<GenerateRequest.Builder>> setters = new ArrayList<>();
         for (int i = 0; i < prompt.size(); i++) {
-            all.add(one(prompt.get(i), "prompt"));
+            setters.add(readOne(prompt.get(i), "prompt"));
         }
-        return all;
+        return setters;
     }
 
-    private static Consumer<GenerateRequest.Builder> one(JsonNode prompt, String at) {
+    private static Consumer<GenerateRequest.Builder> readOne(JsonNode prompt, String path) {
         if (!prompt.isArray()) {
-            boolean wrapped = prompt.has(WRAPPED) && !prompt.has("multimodal_data");
-            String text = JsonFields.text(wrapped ? prompt.get(WRAPPED) : prompt, at);
+            boolean wrapped = prompt.has(PROMPT_STRING_FIELD) && !prompt.has("multimodal_data");
+            String text = JsonFields.text(wrapped ? prompt.get(PROMPT_STRING_FIELD) : prompt, path);
             return request -> request.setPrompt(text);
         }
         TokenList.Builder tokens = TokenList.newBuilder();
         for (JsonNode token : prompt) {
             if (!token.isIntegralNumber() || !token.canConvertToInt() || token.intValue() < 0) {
                 throw new InvalidRequestException(
-                        at, at + " must be a text or an array of token ids.");
+                        path, path + " must be a text or an array of token ids.");
             }
             tokens.addTokens(token.intValue());
         }
@@ -71,49 +71,48 @@ record Prompts(
     }
 
     /**
-     * Those behind the first.
+     * Builds the requests for the prompts after the first.
      *
-     * @param request what is the same for all
+     * @param request the settings shared by all prompts
      */
     static Prompts of(
-            List<Consumer<GenerateRequest.Builder>> all,
+            List<Consumer<GenerateRequest.Builder>> setters,
             GenerateRequest.Builder request,
             JsonFields fields) {
         List<GenerateRequest> others = new ArrayList<>();
-        for (int i = 1; i < all.size(); i++) {
+        for (int i = 1; i < setters.size(); i++) {
             GenerateRequest.Builder other = request.clone();
-            all.get(i).accept(other);
+            setters.get(i).accept(other);
             others.add(other.build());
         }
         return new Prompts(
                 others,
                 fields.flag("echo"),
                 List.of(),
-                isSilent(fields),
+                isPromptOnly(fields),
                 FillInMiddle.read(fields));
     }
 
-    /** Who wants to know how likely a text is asks for no further token. */
-    private static boolean isSilent(JsonFields fields) {
-        JsonNode most = fields.get("max_tokens");
-        return most != null && most.isIntegralNumber() && most.asLong(1) == 0;
+    /** A caller that only scores a text sends {@code max_tokens: 0}. */
+    private static boolean isPromptOnly(JsonFields fields) {
+        JsonNode maxTokens = fields.get("max_tokens");
+        return maxTokens != null && maxTokens.isIntegralNumber() && maxTokens.asLong(1) == 0;
     }
 
-    /** The same for others, of which something was changed. */
-    Prompts with(List<GenerateRequest> changed) {
-        return new Prompts(changed, echo, told, silent, gap);
+    Prompts withOthers(List<GenerateRequest> newOthers) {
+        return new Prompts(newOthers, echo, echoes, promptOnly, fillInMiddle);
     }
 
-    /** The same, told before their answers. */
-    Prompts telling(List<GenerateRequest> changed, List<Echo> prompts) {
-        return new Prompts(changed, true, prompts, silent, null);
+    /** Returns a copy whose prompts are echoed before their completions. */
+    Prompts withEchoes(List<GenerateRequest> newOthers, List<Echo> newEchoes) {
+        return new Prompts(newOthers, true, newEchoes, promptOnly, null);
     }
 
-    /** Hears of one of the answers, and of its prompt where that is told, too. */
-    GenerationListener hearing(int choice, GenerationListener reader) {
-        Echo echoed = told.isEmpty() ? null : told.get(Math.min(choice, told.size() - 1));
-        GenerationListener heard = echoed == null ? reader : echoed.heardBy(reader);
-        boolean forced = echoed != null && echoed.forced() > 0;
-        return silent && !forced ? new PromptOnlyListener(heard) : heard;
+    /** Wraps a choice's listener to apply {@code echo} and {@code max_tokens: 0}. */
+    GenerationListener wrapListener(int choice, GenerationListener listener) {
+        Echo choiceEcho = echoes.isEmpty() ? null : echoes.get(Math.min(choice, echoes.size() - 1));
+        GenerationListener wrapped = choiceEcho == null ? listener : choiceEcho.wrap(listener);
+        boolean forced = choiceEcho != null && choiceEcho.forcedTokens() > 0;
+        return promptOnly && !forced ? new PromptOnlyListener(wrapped) : wrapped;
     }
 }

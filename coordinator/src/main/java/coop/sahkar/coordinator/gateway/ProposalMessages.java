@@ -7,18 +7,18 @@ import coop.sahkar.proto.v1.PolicySetting;
 import coop.sahkar.proto.v1.ProposalMessage;
 import java.util.Locale;
 
-/** Proposals as everybody sees them: how many are for them, not who. */
+/** Converts proposals to their public form, which has vote counts but not who voted. */
 final class ProposalMessages {
     private static final String OPEN = "open";
 
     private ProposalMessages() {}
 
-    static ProposalMessage message(AccountService desk, Proposal proposal) {
+    static ProposalMessage toMessage(AccountService accounts, Proposal proposal) {
         ProposalMessage.Builder message =
                 ProposalMessage.newBuilder()
                         .setId(proposal.id())
-                        .setAuthor(desk.nameOf(proposal.author()))
-                        .setWhy(proposal.why())
+                        .setAuthor(accounts.nameOf(proposal.author()))
+                        .setWhy(proposal.reason())
                         .setOpenedAtMillis(proposal.openedAtMillis());
         proposal.changes()
                 .forEach(change ->
@@ -28,12 +28,13 @@ final class ProposalMessages {
                                         .setValue(change.value())));
         proposal.result()
                 .ifPresentOrElse(
-                        result -> decided(message, proposal, result),
-                        () -> open(message, desk, proposal));
+                        result -> setDecidedTally(message, proposal, result),
+                        () -> setOpenTally(message, accounts, proposal));
         return message.build();
     }
 
-    private static void decided(ProposalMessage.Builder message, Proposal proposal, Result result) {
+    private static void setDecidedTally(
+            ProposalMessage.Builder message, Proposal proposal, Result result) {
         message.setClosesAtMillis(result.atMillis())
                 .setOutcome(result.outcome().name().toLowerCase(Locale.ROOT))
                 .setYes(result.yes())
@@ -43,9 +44,9 @@ final class ProposalMessages {
                 .setLogIndex(result.logIndex());
     }
 
-    private static void open(
-            ProposalMessage.Builder message, AccountService desk, Proposal proposal) {
-        int members = desk.assembly().voters(proposal).size();
+    private static void setOpenTally(
+            ProposalMessage.Builder message, AccountService accounts, Proposal proposal) {
+        int members = accounts.assembly().voters(proposal).size();
         int yes = (int) proposal.votes().values().stream().filter(vote -> vote).count();
         message.setClosesAtMillis(proposal.closesAtMillis())
                 .setOutcome(OPEN)

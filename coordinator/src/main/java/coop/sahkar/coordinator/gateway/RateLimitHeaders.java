@@ -8,8 +8,8 @@ import coop.sahkar.coordinator.limits.LimitDecision;
 import java.util.List;
 
 /**
- * Headers that say what is left of the caller's limits, as OpenAI's API has them; none for a limit
- * that the caller does not have.
+ * OpenAI's {@code x-ratelimit-*} headers, which report what remains of the caller's limits. Headers
+ * for limits that do not apply are omitted.
  */
 record RateLimitHeaders(LimitDecision verdict) {
     private static final String REQUESTS = "requests";
@@ -18,26 +18,26 @@ record RateLimitHeaders(LimitDecision verdict) {
     private static final int MINUTE = 60 * SECOND;
     private static final int HOUR = 60 * MINUTE;
 
-    /** Tells SDKs, which try again by themselves, that it is of no use today. */
+    /** Tells SDKs not to retry automatically once the daily limit is reached. */
     static final String SHOULD_RETRY = "x-should-retry";
 
-    /** All of them, for browsers to be allowed to see. */
+    /** All header names, to expose through CORS. */
     static final List<String> NAMES =
             List.of(
-                    limit(REQUESTS),
-                    remaining(REQUESTS),
-                    reset(REQUESTS),
-                    limit(TOKENS),
-                    remaining(TOKENS),
-                    reset(TOKENS));
+                    limitHeader(REQUESTS),
+                    remainingHeader(REQUESTS),
+                    resetHeader(REQUESTS),
+                    limitHeader(TOKENS),
+                    remainingHeader(TOKENS),
+                    resetHeader(TOKENS));
 
-    /** The same response with these headers. */
-    HttpResponse on(HttpResponse response) {
-        boolean silent =
+    /** Returns the response with these headers added. */
+    HttpResponse applyTo(HttpResponse response) {
+        boolean unlimited =
                 verdict instanceof LimitDecision.Granted
-                        && !verdict.requests().limited()
-                        && !verdict.tokens().limited();
-        return silent
+                        && !verdict.requests().isLimited()
+                        && !verdict.tokens().isLimited();
+        return unlimited
                 ? response
                 : response.mapHeaders(headers -> headers.withMutations(this::addTo));
     }
@@ -51,16 +51,16 @@ record RateLimitHeaders(LimitDecision verdict) {
         }
     }
 
-    private static void add(HttpHeadersBuilder headers, String what, Budget budget) {
-        if (budget.limited()) {
-            headers.setLong(limit(what), budget.limit());
-            headers.setLong(remaining(what), budget.remaining());
-            headers.set(reset(what), duration(budget.resetMillis()));
+    private static void add(HttpHeadersBuilder headers, String resource, Budget budget) {
+        if (budget.isLimited()) {
+            headers.setLong(limitHeader(resource), budget.limit());
+            headers.setLong(remainingHeader(resource), budget.remaining());
+            headers.set(resetHeader(resource), formatDuration(budget.resetMillis()));
         }
     }
 
-    /** Such as 350ms, 12s, 6m0s or 1h2m3s; not shorter than it is. */
-    static String duration(long millis) {
+    /** Formats a duration such as 350ms, 12s, 6m0s or 1h2m3s, rounding up. */
+    static String formatDuration(long millis) {
         if (millis < SECOND) {
             return millis + "ms";
         }
@@ -73,15 +73,15 @@ record RateLimitHeaders(LimitDecision verdict) {
         return rounded < HOUR ? minutes : rounded / HOUR + "h" + minutes;
     }
 
-    private static String limit(String what) {
-        return "x-ratelimit-limit-" + what;
+    private static String limitHeader(String resource) {
+        return "x-ratelimit-limit-" + resource;
     }
 
-    private static String remaining(String what) {
-        return "x-ratelimit-remaining-" + what;
+    private static String remainingHeader(String resource) {
+        return "x-ratelimit-remaining-" + resource;
     }
 
-    private static String reset(String what) {
-        return "x-ratelimit-reset-" + what;
+    private static String resetHeader(String resource) {
+        return "x-ratelimit-reset-" + resource;
     }
 }

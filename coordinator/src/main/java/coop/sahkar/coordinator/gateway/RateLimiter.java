@@ -12,93 +12,109 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** Takes from an account's limits what a request may need, before anything is done for it. */
+/**
+ * Reserves a request's estimated usage against its account's rate limits before any work starts.
+ */
 final class RateLimiter {
     private static final int ID_BYTES = 16;
 
     private final GatewayPool pool;
-    private final AccessControl gate;
+    private final AccessControl accessControl;
     private final SecureRandom random = new SecureRandom();
 
-    /** Whether a request may go on. */
+    /** Whether a request may proceed. */
     sealed interface Decision {
-        /** What is left of the limits. */
+        /** Returns the headers that report the remaining limits. */
         RateLimitHeaders headers();
 
-        /** It may; what it uses is counted on the way. */
-        record Granted(Permit passage, RateLimitHeaders headers) implements Decision {}
+        /** The request may proceed; the permit counts its usage. */
+        record Granted(Permit permit, RateLimitHeaders headers) implements Decision {}
 
-        /** It may not now. */
+        /** The request exceeds a limit. */
         record Rejected(Problem problem, RateLimitHeaders headers) implements Decision {}
     }
 
     RateLimiter(GatewayPool pool) {
         this.pool = pool;
-        this.gate = pool.gate();
+        this.accessControl = pool.accessControl();
     }
 
-    /** A request for answers. */
-    CompletableFuture<Decision> enter(Caller caller, OpenAiRequest request) {
-        List<GenerateRequest> others = request.prompts().others();
-        long more = others.stream().mapToLong(RequestRules::likelyPrompt).sum();
-        return enter(caller, request.generate(), request.choices(), more, !others.isEmpty());
+    /** Acquires a permit for a completion request. */
+    CompletableFuture<Decision> acquire(Caller caller, OpenAiRequest request) {
+        List<GenerateRequest> otherPrompts = request.prompts().others();
+        long otherPromptTokens =
+                otherPrompts.stream().mapToLong(RequestRules::estimatePromptTokens).sum();
+        return acquire(
+                caller,
+                request.generate(),
+                request.choices(),
+                otherPromptTokens,
+                !otherPrompts.isEmpty());
     }
 
     /**
-     * The same for answers to one prompt.
+     * Acquires a permit for completions of one prompt.
      *
      * @param request what to generate
-     * @param choices how many answers
+     * @param choices the number of completions
      */
-    CompletableFuture<Decision> enter(Caller caller, GenerateRequest request, int choices) {
-        return enter(caller, request, choices, 0, false);
+    CompletableFuture<Decision> acquire(Caller caller, GenerateRequest request, int choices) {
+        return acquire(caller, request, choices, 0, false);
     }
 
-    private CompletableFuture<Decision> enter(
-            Caller caller, GenerateRequest request, int choices, long more, boolean several) {
-        long answer = RequestRules.bounded(request, pool.defaultAnswerTokens()).getMaxTokens();
-        int most = caller.tier().contextTokens();
-        long each = most == 0 ? answer : Math.min(answer, most);
-        long prompts = RequestRules.likelyPrompt(request) + more;
-        return enter(caller, choices, prompts + each * choices, several);
+    private CompletableFuture<Decision> acquire(
+            Caller caller,
+            GenerateRequest request,
+            int choices,
+            long otherPromptTokens,
+            boolean multiplePrompts) {
+        long maxTokens =
+                RequestRules.withDefaultMaxTokens(request, pool.defaultMaxTokens()).getMaxTokens();
+        int tierLimit = caller.tier().contextTokens();
+        long tokensPerChoice = tierLimit == 0 ? maxTokens : Math.min(maxTokens, tierLimit);
+        long promptTokens = RequestRules.estimatePromptTokens(request) + otherPromptTokens;
+        return acquire(caller, choices, promptTokens + tokensPerChoice * choices, multiplePrompts);
     }
 
-    /** Texts that are computed a few at a time, and nothing written. */
-    CompletableFuture<Decision> texts(Caller caller, List<GenerateRequest> texts) {
-        long tokens = texts.stream().mapToLong(RequestRules::likelyPrompt).sum();
-        return enter(caller, texts.size(), tokens, false);
+    /** Acquires a permit for inputs that are processed a few at a time and generate no tokens. */
+    CompletableFuture<Decision> acquireForInputs(Caller caller, List<GenerateRequest> texts) {
+        long tokens = texts.stream().mapToLong(RequestRules::estimatePromptTokens).sum();
+        return acquire(caller, texts.size(), tokens, false);
     }
 
-    /** A question that is answered without a session; it counts as a request. */
-    CompletableFuture<Decision> question(Caller caller) {
-        return enter(caller, 0, 0, false)
-                .thenApply(turn -> {
-                    if (turn instanceof Decision.Granted(Permit passage, var _)) {
-                        passage.settle(new Settlement(passage.id(), caller.account(), true, 0));
+    /** Counts a request that needs no session, such as tokenization, and settles it immediately. */
+    CompletableFuture<Decision> acquireWithoutSession(Caller caller) {
+        return acquire(caller, 0, 0, false)
+                .thenApply(decision -> {
+                    if (decision instanceof Decision.Granted(Permit permit, var _)) {
+                        permit.settle(new Settlement(permit.id(), caller.account(), true, 0));
                     }
-                    return turn;
+                    return decision;
                 });
     }
 
-    private CompletableFuture<Decision> enter(
-            Caller caller, int answers, long tokens, boolean several) {
-        int sessions = Math.min(answers, GatewayLimits.RUNS_AT_ONCE);
+    private CompletableFuture<Decision> acquire(
+            Caller caller, int choices, long tokens, boolean multiplePrompts) {
+        int sessions = Math.min(choices, GatewayLimits.MAX_CONCURRENT_RUNS);
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
         String id = HexFormat.of().formatHex(bytes);
-        return gate.allowances()
-                .take(new QuotaRequest(id, caller.account(), sessions, tokens))
-                .thenApply(verdict -> turn(id, caller, answers, several, verdict));
+        return accessControl
+                .allowances()
+                .acquire(new QuotaRequest(id, caller.account(), sessions, tokens))
+                .thenApply(verdict -> toDecision(id, caller, choices, multiplePrompts, verdict));
     }
 
-    private Decision turn(
-            String id, Caller caller, int choices, boolean several, LimitDecision verdict) {
+    private Decision toDecision(
+            String id, Caller caller, int choices, boolean multiplePrompts, LimitDecision verdict) {
         RateLimitHeaders headers = new RateLimitHeaders(verdict);
         return switch (verdict) {
             case LimitDecision.Granted _ ->
-                    new Decision.Granted(new Permit(gate, id, caller, choices, several), headers);
+                    new Decision.Granted(
+                            new Permit(accessControl, id, caller, choices, multiplePrompts),
+                            headers);
             case LimitDecision.Refused refused ->
-                    new Decision.Rejected(Problems.limited(caller.tier(), refused), headers);
+                    new Decision.Rejected(Problems.rateLimited(caller.tier(), refused), headers);
         };
     }
 }

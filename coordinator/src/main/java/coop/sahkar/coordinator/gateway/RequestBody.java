@@ -116,7 +116,7 @@ final class RequestBody {
             node.forEachEntry((name, value) -> object.set(name, wellFormed(value)));
             return object;
         }
-        return node.isString() ? Json.text(wellFormed(node.stringValue())) : node;
+        return node.isString() ? Json.stringNode(wellFormed(node.stringValue())) : node;
     }
 
     private static String wellFormed(String text) {

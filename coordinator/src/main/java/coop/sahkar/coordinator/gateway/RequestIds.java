@@ -11,18 +11,17 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Names every request: the caller's own {@code x-request-id} if it is a plain one, a random one
- * otherwise. The answer carries it, errors included.
+ * Assigns an id to every request: the caller's {@code x-request-id} if it is well-formed, otherwise
+ * a random one. Every response carries it, including errors.
  */
 final class RequestIds extends SimpleDecoratingHttpService {
-    /** The header's name. */
     static final String HEADER = "x-request-id";
 
-    /** Where Anthropic's SDKs look for it. */
-    private static final String ANTHROPIC = "request-id";
+    /** The header that Anthropic's SDKs read. */
+    private static final String ANTHROPIC_HEADER = "request-id";
 
     private static final AttributeKey<String> ID = AttributeKey.valueOf(RequestIds.class, "ID");
-    private static final Pattern PLAIN =
+    private static final Pattern VALID_ID =
             Pattern.compile("[A-Za-z0-9._-]{1," + GatewayLimits.MAX_REQUEST_ID_CHARS + "}");
 
     RequestIds(HttpService delegate) {
@@ -32,23 +31,23 @@ final class RequestIds extends SimpleDecoratingHttpService {
     @Override
     public HttpResponse serve(ServiceRequestContext context, HttpRequest request) throws Exception {
         String given = request.headers().get(HEADER);
-        String id = given != null && PLAIN.matcher(given).matches() ? given : made();
+        String id = given != null && VALID_ID.matcher(given).matches() ? given : generate();
         context.setAttr(ID, id);
         context.mutateAdditionalResponseHeaders(headers -> headers.set(HEADER, id));
         if (ApiDialect.of(context.path()) == ApiDialect.ANTHROPIC) {
-            context.mutateAdditionalResponseHeaders(headers -> headers.set(ANTHROPIC, id));
+            context.mutateAdditionalResponseHeaders(headers -> headers.set(ANTHROPIC_HEADER, id));
         }
         return unwrap().serve(context, request);
     }
 
-    /** The name of a request. */
+    /** Returns a request's id. */
     static String of(ServiceRequestContext context) {
         @Nullable String id = context.attr(ID);
-        return id == null ? made() : id;
+        return id == null ? generate() : id;
     }
 
-    /** A name for a request that came without one. */
-    static String made() {
+    /** Generates a random request id. */
+    static String generate() {
         return "req-" + UUID.randomUUID();
     }
 }

@@ -17,48 +17,46 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a request must look like before anything is done for it, whichever way it came in. Pure.
- * Fields are named as in the HTTP API.
+ * Validates generation requests from any API, applies defaults and estimates their size. All
+ * methods are pure. Errors use the field names of the HTTP API.
  */
 final class RequestRules {
-    /** Highest temperature. */
     static final float MAX_TEMPERATURE = 5;
 
-    /** Largest top_k; beyond any vocabulary. */
+    /** Larger than any vocabulary. */
     static final int MAX_TOP_K = 1 << 24;
 
-    /** Largest repetition penalty. */
     static final float MAX_REPETITION_PENALTY = 10;
 
-    /** Bounds of frequency and presence penalty: minus this to this. */
+    /** The maximum absolute value of the frequency and presence penalties. */
     static final float MAX_PENALTY = 2;
 
-    /** The penalties look this many tokens back unless the caller says otherwise: all of them. */
+    /** The default penalty window: all tokens of the session. */
     static final int WHOLE_SESSION = -1;
 
-    /** Characters of a model's id with its digest, generously. */
+    /** A generous limit on the length of a model id, including its digest. */
     static final int MAX_MODEL_CHARS = 256;
 
     /** Positions that most chat templates add at most; {@link SessionSizer} handles the rest. */
     private static final int TEMPLATE_POSITIONS = 256;
 
-    /** Positions the chat template may add to one message, generously. */
+    /** A generous estimate of the positions that the chat template adds per message. */
     private static final int MESSAGE_POSITIONS = 32;
 
-    /** Positions the chat template may add to say how functions are called, generously. */
+    /** A generous estimate of the positions that the chat template adds for tool instructions. */
     private static final int TOOLS_POSITIONS = 1024;
 
-    /** Positions the chat template may add to one function, generously. */
+    /** A generous estimate of the positions that the chat template adds per tool. */
     private static final int TOOL_POSITIONS = 64;
 
-    /** Bytes of text in a token, as English has them in most vocabularies. */
-    private static final int LIKELY_BYTES_PER_TOKEN = 4;
+    /** Typical for English text in most vocabularies. */
+    private static final int TYPICAL_BYTES_PER_TOKEN = 4;
 
     private static final Set<String> ROLES = Set.of("system", "user", "assistant", "tool");
 
     private RequestRules() {}
 
-    /** The first thing wrong with a request, or null. */
+    /** Returns the first problem with a request, or null if it is valid. */
     static @Nullable Problem check(GenerateRequest request) {
         if (request.getModel().isEmpty() || request.getModel().length() > MAX_MODEL_CHARS) {
             return Problem.inField("model", "Name a model; GET /v1/models lists them.");
@@ -71,7 +69,7 @@ final class RequestRules {
         if (input != null) {
             return input;
         }
-        Problem prediction = tooLong("prediction", utf8Bytes(request.getPrediction()));
+        Problem prediction = checkSize("prediction", utf8Bytes(request.getPrediction()));
         if (prediction != null) {
             return prediction;
         }
@@ -80,12 +78,12 @@ final class RequestRules {
     }
 
     /**
-     * The request with an answer that the model's context can hold: many clients ask for 32,000
-     * tokens whatever the model. One that only the prompt leaves no room for ends with "length".
+     * Clamps {@code max_tokens} to the context length, because many clients ask for 32,000 tokens
+     * regardless of the model. A completion that still runs out of context ends with "length".
      *
-     * @param contextLength most tokens of a session with the model; 0 when that is not known
+     * @param contextLength the model's context length; 0 if unknown
      */
-    static GenerateRequest fitted(GenerateRequest request, int contextLength) {
+    static GenerateRequest clampToContext(GenerateRequest request, int contextLength) {
         return contextLength == 0 || request.getMaxTokens() <= contextLength
                 ? request
                 : request.toBuilder().setMaxTokens(contextLength).build();
@@ -103,7 +101,7 @@ final class RequestRules {
     private static @Nullable Problem checkPrompt(String prompt) {
         return prompt.isEmpty()
                 ? Problem.inField("prompt", "The prompt is empty; give some text to go on from.")
-                : tooLong("prompt", utf8Bytes(prompt));
+                : checkSize("prompt", utf8Bytes(prompt));
     }
 
     private static @Nullable Problem checkTokens(int count) {
@@ -129,8 +127,8 @@ final class RequestRules {
             }
             bytes += messageBytes(message);
         }
-        Problem tooMuch = tooLong("messages", bytes);
-        return tooMuch != null ? tooMuch : checkTools(chat);
+        Problem sizeProblem = checkSize("messages", bytes);
+        return sizeProblem != null ? sizeProblem : checkTools(chat);
     }
 
     private static @Nullable Problem checkTools(Chat chat) {
@@ -161,7 +159,7 @@ final class RequestRules {
         return bytes;
     }
 
-    private static @Nullable Problem tooLong(String field, long bytes) {
+    private static @Nullable Problem checkSize(String field, long bytes) {
         return bytes <= Limits.MAX_PROMPT_BYTES
                 ? null
                 : Problem.inField(
@@ -187,30 +185,32 @@ final class RequestRules {
     }
 
     private static @Nullable Problem checkSampling(SamplingMessage sampling) {
-        Problem[] found = {
-            within("temperature", sampling.getTemperature(), 0, MAX_TEMPERATURE),
-            within("top_k", sampling.getTopK(), 0, MAX_TOP_K),
-            within("top_p", sampling.getTopP(), 0, 1),
-            within("min_p", sampling.getMinP(), 0, 1),
-            within("typical_p", sampling.getTypicalP(), 0, 1),
-            within(
+        Problem[] problems = {
+            checkRange("temperature", sampling.getTemperature(), 0, MAX_TEMPERATURE),
+            checkRange("top_k", sampling.getTopK(), 0, MAX_TOP_K),
+            checkRange("top_p", sampling.getTopP(), 0, 1),
+            checkRange("min_p", sampling.getMinP(), 0, 1),
+            checkRange("typical_p", sampling.getTypicalP(), 0, 1),
+            checkRange(
                     "repetition_penalty",
                     sampling.getRepetitionPenalty(),
                     0.01f,
                     MAX_REPETITION_PENALTY),
-            within("frequency_penalty", sampling.getFrequencyPenalty(), -MAX_PENALTY, MAX_PENALTY),
-            within("presence_penalty", sampling.getPresencePenalty(), -MAX_PENALTY, MAX_PENALTY),
-            within(
+            checkRange(
+                    "frequency_penalty", sampling.getFrequencyPenalty(), -MAX_PENALTY, MAX_PENALTY),
+            checkRange(
+                    "presence_penalty", sampling.getPresencePenalty(), -MAX_PENALTY, MAX_PENALTY),
+            checkRange(
                     "penalty_window",
                     sampling.getPenaltyWindow(),
                     WHOLE_SESSION,
                     Limits.MAX_POSITIONS),
             checkBias(sampling.getLogitBiasMap()),
             ExtendedSampling.check(sampling).orElse(null),
-            within("top_logprobs", sampling.getChances(), 0, Limits.MAX_TOP_CHANCES + 1),
+            checkRange("top_logprobs", sampling.getChances(), 0, Limits.MAX_TOP_CHANCES + 1),
             checkGrammar(sampling.getGrammar())
         };
-        for (Problem problem : found) {
+        for (Problem problem : problems) {
             if (problem != null) {
                 return problem;
             }
@@ -225,7 +225,8 @@ final class RequestRules {
                     "logit_bias may name at most %d tokens.".formatted(Limits.MAX_LOGIT_BIAS));
         }
         for (Map.Entry<Integer, Float> entry : bias.entrySet()) {
-            Problem problem = within("logit_bias", entry.getValue(), LogitBias.BAN, LogitBias.MAX);
+            Problem problem =
+                    checkRange("logit_bias", entry.getValue(), LogitBias.BAN, LogitBias.MAX);
             if (problem != null || entry.getKey() < 0) {
                 return problem != null
                         ? problem
@@ -237,52 +238,55 @@ final class RequestRules {
 
     private static @Nullable Problem checkGrammar(String grammar) {
         return Grammar.fault(grammar)
-                .map(fault ->
+                .map(error ->
                         Problem.inField(
-                                "response_format", "The grammar " + fault + "; ask for less."))
+                                "response_format", "The grammar " + error + "; ask for less."))
                 .orElse(null);
     }
 
-    private static @Nullable Problem within(String field, double value, double low, double high) {
-        return value >= low && value <= high
+    private static @Nullable Problem checkRange(
+            String field, double value, double min, double max) {
+        return value >= min && value <= max
                 ? null
                 : Problem.inField(
-                        field, "%s must be a number from %s to %s.".formatted(field, low, high));
+                        field, "%s must be a number from %s to %s.".formatted(field, min, max));
     }
 
     /**
-     * The positions to reserve for a request, unless its chat template is unusually long. A token
-     * is at least one byte.
+     * Returns the positions to reserve for a request, which suffice unless its chat template is
+     * unusually long. A token is at least one byte.
      *
-     * @param request one that is {@link #bounded}
+     * @param request a request that went through {@link #withDefaultMaxTokens}
      */
-    static int positionsBound(GenerateRequest request) {
+    static int positionsToReserve(GenerateRequest request) {
         return (int)
                 Math.min(
                         Limits.MAX_POSITIONS,
-                        promptBound(request) + TEMPLATE_POSITIONS + request.getMaxTokens());
+                        maxPromptTokens(request) + TEMPLATE_POSITIONS + request.getMaxTokens());
     }
 
-    /** Tokens that a prompt likely has; what it really has is known when it was computed. */
-    static int likelyPrompt(GenerateRequest request) {
+    /** Estimates the prompt's token count; the exact count is known only after tokenization. */
+    static int estimatePromptTokens(GenerateRequest request) {
         long tokens =
                 request.hasTokens()
                         ? request.getTokens().getTokensCount()
-                        : promptBound(request) / LIKELY_BYTES_PER_TOKEN;
+                        : maxPromptTokens(request) / TYPICAL_BYTES_PER_TOKEN;
         return (int) Math.min(Limits.MAX_POSITIONS, 1 + tokens);
     }
 
-    /** No prompt has more tokens; a chat's template adds a few. */
-    static long promptBound(GenerateRequest request) {
+    /**
+     * Returns an upper bound on the prompt's tokens, apart from a few that a chat template adds.
+     */
+    static long maxPromptTokens(GenerateRequest request) {
         return switch (request.getInputCase()) {
-            case CHAT -> chatBytes(request.getChat());
+            case CHAT -> maxChatTokens(request.getChat());
             case TOKENS -> request.getTokens().getTokensCount();
             case PROMPT, INPUT_NOT_SET -> utf8Bytes(request.getPrompt());
         };
     }
 
-    /** JSON is written with a blank behind each comma and colon, so it may double. */
-    private static long chatBytes(Chat chat) {
+    /** JSON is rendered with a space after each comma and colon, so its size may double. */
+    private static long maxChatTokens(Chat chat) {
         long bytes = chat.getToolsCount() == 0 ? 0 : TOOLS_POSITIONS + 2 * toolBytes(chat);
         for (ChatMessage message : chat.getMessagesList()) {
             bytes += utf8Bytes(message.getContent()) + MESSAGE_POSITIONS;
@@ -294,14 +298,14 @@ final class RequestRules {
         return bytes + (long) TOOL_POSITIONS * chat.getToolsCount();
     }
 
-    /** Length of a text as UTF-8, counted without encoding it. */
+    /** Returns the UTF-8 length of a text without encoding it. */
     private static long utf8Bytes(String text) {
         long bytes = 0;
         for (int i = 0; i < text.length(); i++) {
-            char unit = text.charAt(i);
-            if (unit < 0x80) {
+            char c = text.charAt(i);
+            if (c < 0x80) {
                 bytes += 1;
-            } else if (unit < 0x800 || Character.isSurrogate(unit)) {
+            } else if (c < 0x800 || Character.isSurrogate(c)) {
                 bytes += 2;
             } else {
                 bytes += 3;
@@ -311,24 +315,24 @@ final class RequestRules {
     }
 
     /**
-     * The request with a bound to its answer. Most callers set none, and each stage holds room for
-     * the longest answer possible, so that without a bound few requests would fill every worker.
+     * Sets {@code max_tokens} if the request has none, as most do. Each stage reserves capacity for
+     * the longest possible completion, so a few unlimited requests would fill every worker.
      *
-     * @param answerTokens the bound for a request that sets none
+     * @param defaultMaxTokens the limit for a request that sets none
      */
-    static GenerateRequest bounded(GenerateRequest request, int answerTokens) {
+    static GenerateRequest withDefaultMaxTokens(GenerateRequest request, int defaultMaxTokens) {
         return request.getMaxTokens() == 0
-                ? request.toBuilder().setMaxTokens(answerTokens).build()
+                ? request.toBuilder().setMaxTokens(defaultMaxTokens).build()
                 : request;
     }
 
     /**
-     * A request from a gRPC caller, who leaves unset what he does not care for: what is off at 1 is
-     * set to 1, and a seed is drawn when none is given.
+     * Fills in the sampling fields that a gRPC caller left unset: parameters that are neutral at 1
+     * become 1, and a missing seed is replaced.
      *
-     * @param seed a random number other than 0
+     * @param seed a random nonzero number
      */
-    static GenerateRequest completed(GenerateRequest request, long seed) {
+    static GenerateRequest withSamplingDefaults(GenerateRequest request, long seed) {
         SamplingMessage given = request.getSampling();
         SamplingMessage.Builder sampling = given.toBuilder();
         if (given.getTopP() == 0) {

@@ -22,104 +22,113 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Says how well documents answer a query, in the shape of llama-server, Jina and Cohere. The model
- * is asked of each whether it does, as Qwen3-Reranker was trained to be; how much likelier
- * <i>yes</i> is than <i>no</i> is the document's score. So any model that can chat does it, and one
- * that was trained for it does it well.
+ * Reranks documents by relevance to a query, in the formats of llama-server, Jina and Cohere. The
+ * model is asked whether each document is relevant, as Qwen3-Reranker was trained to be, and the
+ * score is the probability of <i>yes</i> relative to <i>no</i>. Any chat model works, and a trained
+ * reranker works well.
  */
 final class RerankService extends JsonService {
-    /** All the names that it has with others. */
+    /** The paths at which other servers offer reranking. */
     static final List<String> PATHS =
             List.of("/rerank", "/reranking", "/v1/rerank", "/v1/reranking");
 
-    private static final String TASK =
+    private static final String SYSTEM_PROMPT =
             "Judge whether the Document meets the requirements based on the Query and the Instruct"
                     + " provided. Note that the answer can only be \"yes\" or \"no\".";
-    private static final String USUAL_INSTRUCTION =
+    private static final String DEFAULT_INSTRUCTION =
             "Given a web search query, retrieve relevant passages that answer the query";
 
-    /** Also for models that would think first. */
-    private static final String FORM = "root ::= \"yes\" | \"no\" | \"Yes\" | \"No\"\n";
+    /** Forces an immediate yes or no, even from reasoning models. */
+    private static final String YES_NO_GRAMMAR = "root ::= \"yes\" | \"no\" | \"Yes\" | \"No\"\n";
 
     private static final EmbeddingBatch.Extractor SCORE =
             new EmbeddingBatch.Extractor(
                     RerankService::score,
                     "%s answers neither yes nor no to whether a document fits; take another model.");
 
-    /** Nothing that is drawn shows. */
+    /** Fixed, because the sampled token does not affect the score. */
     private static final long SEED = 1;
 
-    /** The chosen token and the likeliest. */
-    private static final int CHANCES = 1 + Limits.MAX_TOP_CHANCES;
+    /** The sampled token plus the top tokens. */
+    private static final int LOGPROB_COUNT = 1 + Limits.MAX_TOP_CHANCES;
 
-    private final CompletionDispatcher answering;
+    private final CompletionDispatcher dispatcher;
 
-    RerankService(CompletionDispatcher answering) {
-        this.answering = answering;
+    RerankService(CompletionDispatcher dispatcher) {
+        this.dispatcher = dispatcher;
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         try {
-            JsonFields fields = answering.runner().models().asked(whole.content().array());
+            JsonFields fields =
+                    dispatcher
+                            .runner()
+                            .models()
+                            .parseWithDefaultModel(httpRequest.content().array());
             String model = fields.text("model", "");
             String query = fields.text("query");
             if (query == null || query.isEmpty()) {
                 throw new InvalidRequestException(
                         "query", "query is missing; say what is looked for.");
             }
-            boolean plain = fields.has("texts");
-            List<String> documents = documents(fields.get(plain ? "texts" : "documents"));
-            int most = (int) fields.whole("top_n", 1, Integer.MAX_VALUE).orElse(documents.size());
-            boolean told = fields.flag(plain ? "return_text" : "return_documents");
-            String instruction = fields.text("instruction", USUAL_INSTRUCTION);
-            List<GenerateRequest> questions = new ArrayList<>();
+            boolean teiFormat = fields.has("texts");
+            List<String> documents = readDocuments(fields.get(teiFormat ? "texts" : "documents"));
+            int topN = (int) fields.integer("top_n", 1, Integer.MAX_VALUE).orElse(documents.size());
+            boolean returnDocuments = fields.flag(teiFormat ? "return_text" : "return_documents");
+            String instruction = fields.text("instruction", DEFAULT_INSTRUCTION);
+            List<GenerateRequest> requests = new ArrayList<>();
             for (String document : documents) {
-                GenerateRequest asked =
-                        question(model, instruction, query, document, RequestIds.of(context));
-                Problem wrong = RequestRules.check(asked);
-                if (wrong != null) {
-                    throw new InvalidRequestException(wrong);
+                GenerateRequest request =
+                        scoringRequest(model, instruction, query, document, RequestIds.of(context));
+                Problem problem = RequestRules.check(request);
+                if (problem != null) {
+                    throw new InvalidRequestException(problem);
                 }
-                questions.add(asked);
+                requests.add(request);
             }
-            return answering.numbers(
-                    questions,
+            return dispatcher.startEmbeddings(
+                    requests,
                     SCORE,
                     Callers.of(context),
-                    found -> written(found, plain, most, told ? documents : List.of()),
+                    result ->
+                            toResponse(
+                                    result,
+                                    teiFormat,
+                                    topN,
+                                    returnDocuments ? documents : List.of()),
                     OpenAiErrors::response);
-        } catch (InvalidRequestException refused) {
-            return OpenAiErrors.response(refused.problem());
+        } catch (InvalidRequestException invalid) {
+            return OpenAiErrors.response(invalid.problem());
         }
     }
 
-    private static List<String> documents(@Nullable JsonNode given) {
+    private static List<String> readDocuments(@Nullable JsonNode given) {
         if (given == null
                 || !given.isArray()
                 || given.isEmpty()
-                || given.size() > GatewayLimits.MAX_TEXTS) {
+                || given.size() > GatewayLimits.MAX_INPUTS) {
             throw new InvalidRequestException(
                     "documents",
-                    "documents must hold 1 to %d texts.".formatted(GatewayLimits.MAX_TEXTS));
+                    "documents must hold 1 to %d texts.".formatted(GatewayLimits.MAX_INPUTS));
         }
         List<String> documents = new ArrayList<>();
         for (int i = 0; i < given.size(); i++) {
-            String at = "documents[" + i + "]";
-            JsonNode one = given.get(i);
-            JsonNode text = one.isObject() ? one.get("text") : one;
+            String path = "documents[" + i + "]";
+            JsonNode item = given.get(i);
+            JsonNode text = item.isObject() ? item.get("text") : item;
             if (text == null) {
                 throw new InvalidRequestException(
-                        at, at + " must be a text, or an object with one.");
+                        path, path + " must be a text, or an object with one.");
             }
-            documents.add(JsonFields.text(text, at));
+            documents.add(JsonFields.text(text, path));
         }
         return documents;
     }
 
-    private static GenerateRequest question(
+    private static GenerateRequest scoringRequest(
             String model, String instruction, String query, String document, String requestId) {
-        String asked =
+        String prompt =
                 "<Instruct>: %s\n<Query>: %s\n<Document>: %s"
                         .formatted(instruction, query, document);
         GenerateRequest request =
@@ -128,63 +137,67 @@ final class RerankService extends JsonService {
                         .setRequestId(requestId)
                         .setChat(
                                 Chat.newBuilder()
-                                        .addMessages(message("system", TASK))
-                                        .addMessages(message("user", asked))
+                                        .addMessages(message("system", SYSTEM_PROMPT))
+                                        .addMessages(message("user", prompt))
                                         .putTemplateValues("enable_thinking", "false"))
                         .setMaxTokens(1)
                         .setSampling(
-                                SamplingMessage.newBuilder().setChances(CHANCES).setGrammar(FORM))
+                                SamplingMessage.newBuilder()
+                                        .setChances(LOGPROB_COUNT)
+                                        .setGrammar(YES_NO_GRAMMAR))
                         .build();
-        return RequestRules.completed(request, SEED);
+        return RequestRules.withSamplingDefaults(request, SEED);
     }
 
     private static ChatMessage message(String role, String text) {
         return ChatMessage.newBuilder().setRole(role).setContent(text).build();
     }
 
-    /** How likely a yes is among yes and no. */
+    /** Returns P(yes) / (P(yes) + P(no)); empty if neither is among the top tokens. */
     private static float[] score(Delta delta) {
         double yes = 0;
         double no = 0;
         if (delta.getChancesCount() > 0) {
-            // The chosen token stands among the likeliest once more.
-            for (TokenChance chance :
+            // Skip the sampled token, which is repeated among the top tokens.
+            for (TokenChance candidate :
                     delta.getChances(0).getChancesList().stream().skip(1).toList()) {
-                String word = chance.getPiece().toStringUtf8().strip().toLowerCase(Locale.ROOT);
-                yes += word.equals("yes") ? Math.exp(chance.getLogProbability()) : 0;
-                no += word.equals("no") ? Math.exp(chance.getLogProbability()) : 0;
+                String word = candidate.getPiece().toStringUtf8().strip().toLowerCase(Locale.ROOT);
+                yes += word.equals("yes") ? Math.exp(candidate.getLogProbability()) : 0;
+                no += word.equals("no") ? Math.exp(candidate.getLogProbability()) : 0;
             }
         }
         return yes + no == 0 ? new float[0] : new float[] {(float) (yes / (yes + no))};
     }
 
     /**
-     * The best first.
+     * Returns the results, best first.
      *
-     * @param plain whether the answer is an array, as of Hugging Face's text-embeddings-inference
+     * @param teiFormat whether to return a bare array, like Hugging Face's
+     *     text-embeddings-inference (TEI)
      */
-    private static HttpResponse written(
-            EmbeddingBatch.Result found, boolean plain, int most, List<String> documents) {
-        ObjectNode json = Json.object().put("object", "list").put("model", found.model());
+    private static HttpResponse toResponse(
+            EmbeddingBatch.Result result, boolean teiFormat, int topN, List<String> documents) {
+        ObjectNode json = Json.object().put("object", "list").put("model", result.model());
         ArrayNode results = json.putArray("results");
-        List<float[]> scores = found.numbers();
+        List<float[]> scores = result.vectors();
         IntStream.range(0, scores.size())
                 .boxed()
                 .sorted(Comparator.comparingDouble(i -> -scores.get(i)[0]))
-                .limit(most)
+                .limit(topN)
                 .forEach(i -> {
-                    ObjectNode one = results.addObject().put("index", i);
-                    one.put(plain ? "score" : "relevance_score", scores.get(i)[0]);
+                    ObjectNode item = results.addObject().put("index", i);
+                    item.put(teiFormat ? "score" : "relevance_score", scores.get(i)[0]);
                     if (!documents.isEmpty()) {
-                        (plain ? one : one.putObject("document")).put("text", documents.get(i));
+                        (teiFormat ? item : item.putObject("document"))
+                                .put("text", documents.get(i));
                     }
                 });
-        if (plain) {
+        if (teiFormat) {
             return Json.response(200, results);
         }
         json.putObject("usage")
-                .put("prompt_tokens", found.tokens())
-                .put("total_tokens", found.tokens());
+                .put("prompt_tokens", result.tokens())
+                .put("total_tokens", result.tokens());
         return Json.response(200, json);
     }
 }

@@ -7,24 +7,24 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Reads {@code response_format}: what form the answer must have, as a grammar. */
+/** Converts {@code response_format} and its equivalents into a GBNF grammar. */
 final class ResponseFormat {
     static final String FIELD = "response_format";
 
-    /** Comments, and literals, in which they cannot stand. */
+    /** Matches GBNF comments, and literals, inside which {@code #} starts no comment. */
     private static final Pattern COMMENTS =
             Pattern.compile("(\"(?:\\\\.|[^\"\\\\])*+\"|\\[(?:\\\\.|[^\\]\\\\])*+\\])|#[^\\n]*");
 
     private ResponseFormat() {}
 
     /**
-     * The grammar for a format.
+     * Returns the grammar for a response format.
      *
-     * @param hints gets the field's name if some of its schema has no effect
-     * @return empty if any text will do
-     * @throws InvalidRequestException naming what cannot be had
+     * @param adjusted receives the field's name if part of its schema is not enforced
+     * @return empty if the output is unconstrained
+     * @throws InvalidRequestException naming what is unsupported
      */
-    static String read(@Nullable JsonFields format, List<String> hints) {
+    static String read(@Nullable JsonFields format, List<String> adjusted) {
         if (format == null) {
             return "";
         }
@@ -33,12 +33,12 @@ final class ResponseFormat {
         return switch (name) {
             case "text" -> "";
             case "json_object" -> {
-                JsonNode schema = format.get("schema"); // as llama-server has it
+                JsonNode schema = format.get("schema"); // llama-server's extension
                 yield schema == null
                         ? SchemaGrammar.anyObject()
                         : SchemaGrammar.of(schema, FIELD + ".schema");
             }
-            case "json_schema" -> schema(format, hints);
+            case "json_schema" -> schemaGrammar(format, adjusted);
             default ->
                     throw new InvalidRequestException(
                             FIELD + ".type",
@@ -47,17 +47,17 @@ final class ResponseFormat {
     }
 
     /**
-     * The grammar that a request asks for in whatever way: by {@code response_format}, as
-     * llama-server and SGLang have it by {@code json_schema}, or by a {@link GuidedDecoding}.
+     * Returns the grammar that a request specifies through {@code response_format}, through the
+     * {@code json_schema} of llama-server and SGLang, or through a {@link GuidedDecoding}.
      *
-     * @param tools whether functions are on offer, whose calls no other grammar knows
-     * @param hints gets the names of fields that have less effect than asked for
+     * @param hasTools whether the request offers tools, which guided decoding does not support
+     * @param adjusted receives the names of fields that are only partly honored
      */
-    static String of(JsonFields fields, boolean tools, List<String> hints) {
-        List<GuidedDecoding> guided = GuidedDecoding.all(fields);
+    static String of(JsonFields fields, boolean hasTools, List<String> adjusted) {
+        List<GuidedDecoding> guided = GuidedDecoding.readAll(fields);
         if (!guided.isEmpty()) {
-            String name = guided.getFirst().name();
-            if (tools || guided.size() > 1 || fields.has(FIELD) || fields.has("json_schema")) {
+            String name = guided.getFirst().field();
+            if (hasTools || guided.size() > 1 || fields.has(FIELD) || fields.has("json_schema")) {
                 throw new InvalidRequestException(
                         name, name + " cannot stand beside tools, or another form of the answer.");
             }
@@ -65,51 +65,51 @@ final class ResponseFormat {
         }
         JsonNode schema = fields.get("json_schema");
         return schema == null
-                ? read(fields.inner(FIELD), hints)
-                : GuidedDecoding.schema(schema, "json_schema");
+                ? read(fields.nested(FIELD), adjusted)
+                : GuidedDecoding.schemaGrammar(schema, "json_schema");
     }
 
-    /** Comments are left out: heads take none. */
-    static String checked(String grammar, String at) {
+    /** Validates a caller's grammar and strips its comments, which heads do not accept. */
+    static String validateGrammar(String grammar, String path) {
         if (grammar.isBlank()) {
             return "";
         }
-        String bare = COMMENTS.matcher(grammar).replaceAll("$1");
-        if (!bare.matches("(?s)(.*\\n)?\\s*root\\s*::=.*")) {
-            throw new InvalidRequestException(at, at + " must have a rule named root.");
+        String stripped = COMMENTS.matcher(grammar).replaceAll("$1");
+        if (!stripped.matches("(?s)(.*\\n)?\\s*root\\s*::=.*")) {
+            throw new InvalidRequestException(path, path + " must have a rule named root.");
         }
-        Grammar.fault(bare)
-                .ifPresent(fault -> {
-                    throw new InvalidRequestException(at, at + " " + fault + "; ask for less.");
+        Grammar.fault(stripped)
+                .ifPresent(error -> {
+                    throw new InvalidRequestException(path, path + " " + error + "; ask for less.");
                 });
-        GrammarValidator.fault(bare)
-                .ifPresent(fault -> {
-                    throw new InvalidRequestException(at, at + " " + fault + ".");
+        GrammarValidator.findError(stripped)
+                .ifPresent(error -> {
+                    throw new InvalidRequestException(path, path + " " + error + ".");
                 });
-        return bare;
+        return stripped;
     }
 
-    /** What no grammar can hold to is refused if the caller insists on it. */
-    private static String schema(JsonFields format, List<String> hints) {
-        String at = FIELD + ".json_schema";
-        JsonFields inner = format.inner("json_schema");
-        JsonNode schema = (inner == null ? format : inner).get("schema");
+    /** An unsupported schema is rejected if it is strict, and relaxed otherwise. */
+    private static String schemaGrammar(JsonFields format, List<String> adjusted) {
+        String path = FIELD + ".json_schema";
+        JsonFields nested = format.nested("json_schema");
+        JsonNode schema = (nested == null ? format : nested).get("schema");
         if (schema == null) {
-            throw new InvalidRequestException(at + ".schema", at + ".schema is missing.");
+            throw new InvalidRequestException(path + ".schema", path + ".schema is missing.");
         }
         try {
-            return SchemaGrammar.of(schema, at + ".schema");
-        } catch (InvalidRequestException refused) {
+            return SchemaGrammar.of(schema, path + ".schema");
+        } catch (InvalidRequestException unsupported) {
             boolean strict =
-                    (inner == null ? format : inner).object().path("strict").asBoolean(false);
+                    (nested == null ? format : nested).object().path("strict").asBoolean(false);
             String grammar =
                     strict || !(schema instanceof ObjectNode object)
                             ? ""
-                            : new SchemaRelaxer().grammar(object, at + ".schema");
+                            : new SchemaRelaxer().grammar(object, path + ".schema");
             if (grammar.isEmpty()) {
-                throw refused;
+                throw unsupported;
             }
-            hints.add(FIELD);
+            adjusted.add(FIELD);
             return grammar;
         }
     }

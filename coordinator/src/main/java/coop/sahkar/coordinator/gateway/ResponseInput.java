@@ -7,34 +7,37 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Writes the {@code input} of a request to {@code /v1/responses} anew as messages of a chat. Calls
- * that follow each other, or what the assistant said, are one message there. A conversation may
- * have begun at another service, with tools that this one lacks: what was called and what came of
- * it is told like any function; what that service alone did and knows is left out.
+ * Translates the {@code input} of a {@code /v1/responses} request into chat messages. Consecutive
+ * tool calls, and the assistant text before them, become one message.
+ *
+ * <p>A conversation may have started at another provider, with tools that this gateway lacks. Their
+ * calls and results are kept as function calls; items internal to that provider are dropped.
  */
 final class ResponseInput {
-    private static final String CALL = "_call";
-    private static final String FUNCTION_CALL = "function" + CALL;
+    private static final String CALL_SUFFIX = "_call";
+    private static final String FUNCTION_CALL = "function" + CALL_SUFFIX;
 
-    private final ArrayNode said;
+    private final ArrayNode messages;
     private final ResponseTools tools;
     private final HistoryRepairs repairs = new HistoryRepairs();
     private final ChatReader reader = new ChatReader(repairs);
 
     /**
-     * @param said what was said before; what is read is added
-     * @param tools what the caller calls the functions
+     * Creates a translator.
+     *
+     * @param messages the earlier messages, to append to
+     * @param tools maps the caller's tool names to the chat's
      */
-    ResponseInput(ArrayNode said, ResponseTools tools) {
-        this.said = said;
+    ResponseInput(ArrayNode messages, ResponseTools tools) {
+        this.messages = messages;
         this.tools = tools;
     }
 
     /**
-     * Reads the field.
+     * Reads the {@code input} field.
      *
-     * @return whether some of it was repaired or dropped
-     * @throws InvalidRequestException for the first fault in the latest turn
+     * @return whether anything was repaired or dropped
+     * @throws InvalidRequestException for the first error in the latest turn
      */
     boolean read(@Nullable JsonNode input) {
         if (input == null || (input.isArray() && input.isEmpty())) {
@@ -42,64 +45,71 @@ final class ResponseInput {
                     "input", "input is missing; give a text or messages.");
         }
         if (input.isArray()) {
-            repairs.forEach(input, "input", this::item);
+            repairs.forEach(input, "input", this::readItem);
         } else {
-            said.addObject().put("role", "user").put("content", JsonFields.text(input, "input"));
+            messages.addObject()
+                    .put("role", "user")
+                    .put("content", JsonFields.text(input, "input"));
         }
-        return repairs.any();
+        return repairs.anyRepaired();
     }
 
-    private void item(JsonNode node, String at) {
+    private void readItem(JsonNode node, String path) {
         String type = node.path("type").asString("message");
         if (!(node instanceof ObjectNode item)) {
-            unsupported(at);
+            unsupported(path);
         } else if (type.equals("message") && (item.has("role") || item.has("content"))) {
-            String role = reader.role(item, at);
-            String content = reader.content(item.get("content"), at + ".content", role);
-            said.addObject().put("role", role).put("content", content);
-        } else if (type.endsWith(CALL + "_output")) {
-            answered(item, at);
-        } else if (type.equals(FUNCTION_CALL) || (type.endsWith(CALL) && item.has("call_id"))) {
-            called(item, type);
-        } else if (type.endsWith(CALL) || type.startsWith("mcp_")) {
-            repairs.repaired();
-        } else if (!type.equals("reasoning")) { // what another answer thought is not said again
-            unsupported(at);
+            String role = reader.role(item, path);
+            String content = reader.content(item.get("content"), path + ".content", role);
+            messages.addObject().put("role", role).put("content", content);
+        } else if (type.endsWith(CALL_SUFFIX + "_output")) {
+            addToolResult(item, path);
+        } else if (type.equals(FUNCTION_CALL)
+                || (type.endsWith(CALL_SUFFIX) && item.has("call_id"))) {
+            addToolCall(item, type);
+        } else if (type.endsWith(CALL_SUFFIX) || type.startsWith("mcp_")) {
+            repairs.markRepaired();
+        } else if (!type.equals("reasoning")) { // reasoning from earlier responses is dropped
+            unsupported(path);
         }
     }
 
-    private void unsupported(String at) {
+    private void unsupported(String path) {
         repairs.refuseIfLatest(
-                at, "must be a message, a call, its output or reasoning; nothing else is read.");
+                path, "must be a message, a call, its output or reasoning; nothing else is read.");
     }
 
-    private void called(ObjectNode item, String type) {
-        boolean named = type.equals(FUNCTION_CALL) || item.has("name");
-        String name = named ? tools.inChat(item) : type.substring(0, type.length() - CALL.length());
+    private void addToolCall(ObjectNode item, String type) {
+        boolean hasName = type.equals(FUNCTION_CALL) || item.has("name");
+        String name =
+                hasName
+                        ? tools.chatName(item)
+                        : type.substring(0, type.length() - CALL_SUFFIX.length());
         ObjectNode call = Json.object().set("id", item.get("call_id"));
         call.putObject("function").put("name", name).set("arguments", arguments(item));
-        JsonNode last = said.isEmpty() ? Json.object() : said.get(said.size() - 1);
-        boolean goesOn = last.path("role").asString("").equals("assistant");
-        ObjectNode message = goesOn ? (ObjectNode) last : said.addObject().put("role", "assistant");
+        JsonNode last = messages.isEmpty() ? Json.object() : messages.get(messages.size() - 1);
+        boolean appendToLast = last.path("role").asString("").equals("assistant");
+        ObjectNode message =
+                appendToLast ? (ObjectNode) last : messages.addObject().put("role", "assistant");
         message.withArray("/tool_calls").add(call);
     }
 
-    /** A function's are JSON already; other tools take a text, or an object of their own. */
+    /** Function arguments are JSON already; other tools take a string or their own object. */
     private static JsonNode arguments(ObjectNode item) {
         if (item.hasNonNull("arguments")) {
             return item.get("arguments");
         }
-        ObjectNode written = Json.object();
-        new JsonFields(item).copy(List.of("input", "action", "operation"), written);
-        return written;
+        ObjectNode arguments = Json.object();
+        new JsonFields(item).copy(List.of("input", "action", "operation"), arguments);
+        return arguments;
     }
 
-    private void answered(ObjectNode item, String at) {
+    private void addToolResult(ObjectNode item, String path) {
         JsonNode output = item.path("output");
-        boolean json = output.isObject() && !output.has("type");
-        said.addObject()
+        boolean isJson = output.isObject() && !output.has("type");
+        messages.addObject()
                 .put("role", "tool")
-                .put("content", json ? Json.written(output) : reader.content(output, at, "tool"))
+                .put("content", isJson ? Json.write(output) : reader.content(output, path, "tool"))
                 .set("tool_call_id", item.get("call_id"));
     }
 }

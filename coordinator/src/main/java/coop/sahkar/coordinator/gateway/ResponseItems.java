@@ -9,203 +9,221 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * What an answer of {@code /v1/responses} consists of, as it grows: messages and calls of
- * functions, one after the other. Owned by whoever writes the answer.
+ * Builds the output items of a {@code /v1/responses} response (reasoning, messages and function
+ * calls) as the generation proceeds. Confined to the writer of the response.
  */
 final class ResponseItems {
     /**
-     * What is told of an item.
+     * A stream event about an item.
      *
      * @param type the event's name
      */
     record Event(String type, ObjectNode fields) {}
 
-    private static final String THOUGHT = "reasoning";
+    private static final String REASONING = "reasoning";
 
-    private final String name;
+    private final String idBase;
     private final ResponseTools tools;
     private final ArrayNode output = Json.array();
-    private final StringBuilder all = new StringBuilder();
-    private final ArrayNode calls = Json.array();
-    private final StringBuilder grown = new StringBuilder();
+    private final StringBuilder fullText = new StringBuilder();
+    private final ArrayNode toolCalls = Json.array();
+    private final StringBuilder itemText = new StringBuilder();
 
-    /** The last of the output, if more may come of it. */
-    private @Nullable ObjectNode open;
+    /** The last output item, while it is still in progress. */
+    private @Nullable ObjectNode openItem;
 
     /**
-     * @param name what the ids of items are made of
-     * @param tools what the caller calls the functions
+     * Creates an empty output.
+     *
+     * @param idBase the random part of item ids
+     * @param tools maps the chat's tool names back to the caller's
      */
-    ResponseItems(String name, ResponseTools tools) {
-        this.name = name;
+    ResponseItems(String idBase, ResponseTools tools) {
+        this.idBase = idBase;
         this.tools = tools;
     }
 
-    /** The answer goes on. */
-    List<Event> take(OutputParser.Chunk more) {
+    /** Appends parsed output and returns its stream events. */
+    List<Event> append(OutputParser.Chunk chunk) {
         List<Event> events = new ArrayList<>();
-        if (!more.thought().isEmpty()) {
-            think(more.thought(), events);
+        if (!chunk.reasoning().isEmpty()) {
+            appendReasoning(chunk.reasoning(), events);
         }
-        for (CallReader.Part part : more.parts()) {
+        for (CallReader.Part part : chunk.parts()) {
             switch (part) {
-                case CallReader.Part.Text(String text) -> text(text, events);
-                case CallReader.Part.Begun(_, String function) -> begin(function, events);
-                case CallReader.Part.Arguments(_, String given) -> arguments(given, events);
-                case CallReader.Part.Ended _ -> close(false, events);
+                case CallReader.Part.Text(String text) -> appendText(text, events);
+                case CallReader.Part.Begun(_, String toolName) -> beginToolCall(toolName, events);
+                case CallReader.Part.Arguments(_, String fragment) ->
+                        appendArguments(fragment, events);
+                case CallReader.Part.Ended _ -> closeItem(false, events);
             }
         }
         return events;
     }
 
     /**
-     * The answer is complete; it has at least one item.
+     * Ends the output, which always has at least one item, and returns the final events.
      *
-     * @param cut whether it might have gone on
+     * @param truncated whether generation stopped at the token limit
      */
-    List<Event> end(boolean cut) {
+    List<Event> end(boolean truncated) {
         List<Event> events = new ArrayList<>();
-        if (output.isEmpty() || (!cut && open != null && isThought(open))) {
-            close(cut, events);
+        if (output.isEmpty() || (!truncated && openItem != null && isReasoning(openItem))) {
+            closeItem(truncated, events);
             beginMessage(events);
         }
-        close(cut, events);
+        closeItem(truncated, events);
         return events;
     }
 
-    /** All items; the answer must have ended. */
+    /** Returns all items. Call {@link #end} first. */
     ArrayNode output() {
         return output.deepCopy();
     }
 
-    /** The same as a chat's message. */
-    ObjectNode message() {
+    ObjectNode toChatMessage() {
         ObjectNode message = Json.object().put("role", "assistant");
-        if (calls.isEmpty() || !all.isEmpty()) {
-            message.put("content", all.toString());
+        if (toolCalls.isEmpty() || !fullText.isEmpty()) {
+            message.put("content", fullText.toString());
         }
-        if (!calls.isEmpty()) {
-            message.set("tool_calls", calls);
+        if (!toolCalls.isEmpty()) {
+            message.set("tool_calls", toolCalls);
         }
         return message;
     }
 
-    private void think(String more, List<Event> events) {
-        if (open == null) {
-            ObjectNode item = Json.object().put("id", "rs_" + suffix());
-            item.put("type", THOUGHT);
+    private void appendReasoning(String fragment, List<Event> events) {
+        if (openItem == null) {
+            ObjectNode item = Json.object().put("id", "rs_" + idSuffix());
+            item.put("type", REASONING);
             item.put("status", "in_progress");
             item.putArray("summary");
             item.putArray("content");
-            add(item, events);
+            addItem(item, events);
         }
-        grown.append(more);
-        events.add(new Event("response.reasoning_text.delta", inMessage().put("delta", more)));
+        itemText.append(fragment);
+        events.add(
+                new Event("response.reasoning_text.delta", contentFields().put("delta", fragment)));
     }
 
-    private void text(String more, List<Event> events) {
-        if (open != null && isThought(open)) {
-            close(false, events);
+    private void appendText(String fragment, List<Event> events) {
+        if (openItem != null && isReasoning(openItem)) {
+            closeItem(false, events);
         }
-        if (open == null && !output.isEmpty() && more.isBlank()) {
-            return; // behind a call
+        if (openItem == null && !output.isEmpty() && fragment.isBlank()) {
+            return; // whitespace after a tool call
         }
-        if (open == null) {
+        if (openItem == null) {
             beginMessage(events);
         }
-        all.append(more);
-        grown.append(more);
-        ObjectNode delta = inMessage().put("delta", more);
+        fullText.append(fragment);
+        itemText.append(fragment);
+        ObjectNode delta = contentFields().put("delta", fragment);
         delta.putArray("logprobs");
         events.add(new Event("response.output_text.delta", delta));
     }
 
     private void beginMessage(List<Event> events) {
         ObjectNode item = Json.object();
-        item.put("id", "msg_" + suffix());
+        item.put("id", "msg_" + idSuffix());
         item.put("type", "message");
         item.put("status", "in_progress");
         item.put("role", "assistant");
         item.putArray("content");
-        add(item, events);
-        events.add(new Event("response.content_part.added", inMessage().set("part", part(""))));
+        addItem(item, events);
+        events.add(
+                new Event(
+                        "response.content_part.added", contentFields().set("part", textPart(""))));
     }
 
-    private void begin(String function, List<Event> events) {
-        close(false, events);
+    private void beginToolCall(String toolName, List<Event> events) {
+        closeItem(false, events);
         ObjectNode item = Json.object();
-        item.put("id", "fc_" + suffix());
+        item.put("id", "fc_" + idSuffix());
         item.put("type", "function_call");
         item.put("status", "in_progress");
-        item.put("call_id", "call_" + suffix());
-        tools.name(function, item);
+        item.put("call_id", "call_" + idSuffix());
+        tools.putName(toolName, item);
         item.put("arguments", "");
-        add(item, events);
+        addItem(item, events);
     }
 
-    private String suffix() {
-        return output.isEmpty() ? name : name + "_" + output.size();
+    private String idSuffix() {
+        return output.isEmpty() ? idBase : idBase + "_" + output.size();
     }
 
-    private void arguments(String more, List<Event> events) {
-        grown.append(more);
+    private void appendArguments(String fragment, List<Event> events) {
+        itemText.append(fragment);
         events.add(
-                new Event("response.function_call_arguments.delta", inItem().put("delta", more)));
+                new Event(
+                        "response.function_call_arguments.delta",
+                        itemFields().put("delta", fragment)));
     }
 
-    private void add(ObjectNode item, List<Event> events) {
+    private void addItem(ObjectNode item, List<Event> events) {
         output.add(item);
-        open = item;
-        grown.setLength(0);
+        openItem = item;
+        itemText.setLength(0);
         events.add(
-                new Event("response.output_item.added", inOutput().set("item", item.deepCopy())));
+                new Event(
+                        "response.output_item.added", outputFields().set("item", item.deepCopy())));
     }
 
-    private void close(boolean cut, List<Event> events) {
-        ObjectNode item = open;
+    private void closeItem(boolean truncated, List<Event> events) {
+        ObjectNode item = openItem;
         if (item == null) {
             return;
         }
-        String whole = grown.toString();
+        String content = itemText.toString();
         if (item.has("call_id")) {
-            item.put("arguments", whole);
-            calls.add(call(item));
-            ObjectNode done = inItem().put("name", item.get("name").stringValue());
+            item.put("arguments", content);
+            toolCalls.add(toChatToolCall(item));
+            ObjectNode done = itemFields().put("name", item.get("name").stringValue());
             events.add(
                     new Event(
-                            "response.function_call_arguments.done", done.put("arguments", whole)));
-        } else if (isThought(item)) {
-            item.withArray("/content").addObject().put("type", "reasoning_text").put("text", whole);
-            events.add(new Event("response.reasoning_text.done", inMessage().put("text", whole)));
+                            "response.function_call_arguments.done",
+                            done.put("arguments", content)));
+        } else if (isReasoning(item)) {
+            item.withArray("/content")
+                    .addObject()
+                    .put("type", "reasoning_text")
+                    .put("text", content);
+            events.add(
+                    new Event(
+                            "response.reasoning_text.done", contentFields().put("text", content)));
         } else {
-            item.withArray("/content").add(part(whole));
-            ObjectNode done = inMessage().put("text", whole);
+            item.withArray("/content").add(textPart(content));
+            ObjectNode done = contentFields().put("text", content);
             done.putArray("logprobs");
             events.add(new Event("response.output_text.done", done));
             events.add(
-                    new Event("response.content_part.done", inMessage().set("part", part(whole))));
+                    new Event(
+                            "response.content_part.done",
+                            contentFields().set("part", textPart(content))));
         }
-        item.put("status", cut ? "incomplete" : "completed");
-        events.add(new Event("response.output_item.done", inOutput().set("item", item.deepCopy())));
-        open = null;
+        item.put("status", truncated ? "incomplete" : "completed");
+        events.add(
+                new Event(
+                        "response.output_item.done", outputFields().set("item", item.deepCopy())));
+        openItem = null;
     }
 
-    private static boolean isThought(JsonNode item) {
-        return item.path("type").asString("").equals(THOUGHT);
+    private static boolean isReasoning(JsonNode item) {
+        return item.path("type").asString("").equals(REASONING);
     }
 
-    private ObjectNode call(ObjectNode item) {
+    private ObjectNode toChatToolCall(ObjectNode item) {
         ObjectNode call = Json.object();
         call.set("id", item.get("call_id"));
         call.put("type", "function");
-        ObjectNode function = call.putObject("function");
-        function.put("name", tools.inChat(item));
+        ObjectNode functionJson = call.putObject("function");
+        functionJson.put("name", tools.chatName(item));
         String arguments = item.get("arguments").stringValue();
-        function.put("arguments", arguments.isEmpty() ? "{}" : arguments);
+        functionJson.put("arguments", arguments.isEmpty() ? "{}" : arguments);
         return call;
     }
 
-    private static ObjectNode part(String text) {
+    private static ObjectNode textPart(String text) {
         ObjectNode part = Json.object();
         part.put("type", "output_text");
         part.put("text", text);
@@ -214,17 +232,17 @@ final class ResponseItems {
         return part;
     }
 
-    private ObjectNode inMessage() {
-        return inItem().put("content_index", 0);
+    private ObjectNode contentFields() {
+        return itemFields().put("content_index", 0);
     }
 
-    private ObjectNode inItem() {
-        ObjectNode fields = inOutput();
-        ObjectNode item = open;
+    private ObjectNode itemFields() {
+        ObjectNode fields = outputFields();
+        ObjectNode item = openItem;
         return item == null ? fields : fields.set("item_id", item.get("id"));
     }
 
-    private ObjectNode inOutput() {
+    private ObjectNode outputFields() {
         return Json.object().put("output_index", output.size() - 1);
     }
 }

@@ -7,88 +7,96 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * A request to {@code /v1/responses}, read by writing it anew as a chat.
+ * A {@code /v1/responses} request, translated into a chat request.
  *
- * @param request the chat
- * @param asked the request's own fields
- * @param said all messages but the instructions, which the next turn does not inherit
- * @param tools what its caller calls the functions
- * @param store whether the answer is kept, so that the caller may go on from it
+ * @param request the chat request
+ * @param fields the original request's fields
+ * @param history all messages except the instructions, which the next turn does not inherit
+ * @param tools maps between the caller's tool names and the chat's
+ * @param store whether to store the response so that the caller can continue from it
  */
 record ResponseRequest(
         OpenAiRequest request,
-        JsonFields asked,
-        ArrayNode said,
+        JsonFields fields,
+        ArrayNode history,
         ResponseTools tools,
         boolean store) {
-    private static final List<String> SAME =
+    private static final List<String> COPIED_FIELDS =
             List.of("model", "stop", "user", "metadata", "chat_template_kwargs", "enable_thinking");
 
     /**
-     * Reads a request.
+     * Parses a request.
      *
-     * @param before what its caller goes on from; null for a new conversation
-     * @throws InvalidRequestException for the first fault found
+     * @param previous the stored response that it continues; null for a new conversation
+     * @throws InvalidRequestException for the first error found
      */
     static ResponseRequest read(
-            JsonFields asked,
-            ResponseStore.@Nullable StoredResponse before,
+            JsonFields fields,
+            ResponseStore.@Nullable StoredResponse previous,
             String requestId,
-            long drawnSeed) {
-        List<String> hints = UnsupportedParameters.checkResponses(asked);
-        hints.addAll(asked.repaired());
-        ResponseTools tools = new ResponseTools(asked.get("tools"));
-        if (tools.isLacking()) {
-            hints.add("tools");
+            long randomSeed) {
+        List<String> adjusted = UnsupportedParameters.checkResponses(fields);
+        adjusted.addAll(fields.repaired());
+        ResponseTools tools = new ResponseTools(fields.get("tools"));
+        if (tools.hasDroppedTools()) {
+            adjusted.add("tools");
         }
-        ArrayNode said = Json.object().putArray("input");
-        if (before != null) {
-            said.addAll(before.messages().deepCopy());
+        ArrayNode history = Json.object().putArray("input");
+        if (previous != null) {
+            history.addAll(previous.messages().deepCopy());
         }
-        boolean lacking = new ResponseInput(said, tools).read(asked.get("input"));
+        boolean inputRepaired = new ResponseInput(history, tools).read(fields.get("input"));
         ObjectNode chat = Json.object();
-        asked.copy(SAME, chat);
-        asked.copy(SamplingReader.NAMES, chat);
-        chat.put("stream", asked.flag("stream"));
-        asked.whole("max_output_tokens", 1, Integer.MAX_VALUE)
-                .ifPresent(most -> chat.put("max_completion_tokens", most));
+        fields.copy(COPIED_FIELDS, chat);
+        fields.copy(SamplingReader.NAMES, chat);
+        chat.put("stream", fields.flag("stream"));
+        fields.integer("max_output_tokens", 1, Integer.MAX_VALUE)
+                .ifPresent(maxTokens -> chat.put("max_completion_tokens", maxTokens));
         ArrayNode messages = chat.putArray("messages");
-        String instructions = asked.text("instructions");
+        String instructions = fields.text("instructions");
         if (instructions != null && !instructions.isEmpty()) {
             messages.addObject().put("role", "system").put("content", instructions);
         }
-        messages.addAll(said);
-        tools.write(asked, chat);
-        writeFormat(asked.inner("text"), chat);
-        JsonFields reasoning = asked.inner("reasoning");
+        messages.addAll(history);
+        tools.write(fields, chat);
+        writeFormat(fields.nested("text"), chat);
+        JsonFields reasoning = fields.nested("reasoning");
         if (reasoning != null && reasoning.has("effort")) {
             chat.set("reasoning_effort", reasoning.get("effort"));
         }
-        boolean store = asked.flag("store", true);
+        boolean store = fields.flag("store", true);
         try {
             OpenAiRequest request =
-                    OpenAiRequest.checked(
-                            new JsonFields(chat), true, requestId, drawnSeed, truncates(asked));
-            if (lacking || request.adjusted().contains("messages")) {
-                hints.add("input");
+                    OpenAiRequest.validated(
+                            new JsonFields(chat),
+                            true,
+                            requestId,
+                            randomSeed,
+                            allowsTruncation(fields));
+            if (inputRepaired || request.adjusted().contains("messages")) {
+                adjusted.add("input");
             }
             if (request.adjusted().contains(ResponseFormat.FIELD)) {
-                hints.add("text");
+                adjusted.add("text");
             }
             return new ResponseRequest(
-                    request.adjusting(hints).tellingOf(asked::has), asked, said, tools, store);
-        } catch (InvalidRequestException refused) {
-            throw renamed(refused.problem());
+                    request.withAdjusted(adjusted).filterAdjusted(fields::has),
+                    fields,
+                    history,
+                    tools,
+                    store);
+        } catch (InvalidRequestException invalid) {
+            throw withResponsesFieldNames(invalid.problem());
         }
     }
 
     /** True if the client allows truncation of an input that is too long. */
-    static boolean truncates(JsonFields asked) {
-        return "auto".equals(asked.text("truncation"));
+    static boolean allowsTruncation(JsonFields fields) {
+        return "auto".equals(fields.text("truncation"));
     }
 
-    /** Faults are named as the caller's fields are. */
-    private static InvalidRequestException renamed(Problem problem) {
+    /** Rewrites an error to use the field names of the Responses API. */
+    private static InvalidRequestException withResponsesFieldNames(Problem problem) {
         String field = problem.field();
         String name =
                 field.replaceFirst("^response_format\\.json_schema", "text.format")
@@ -96,20 +104,20 @@ record ResponseRequest(
                         .replaceFirst("^messages.*", "input")
                         .replaceFirst("^(tools\\[\\d+])\\.function", "$1")
                         .replaceFirst("^max_(completion_)?tokens", "max_output_tokens");
-        String sentence =
+        String message =
                 field.isEmpty() ? problem.message() : problem.message().replace(field, name);
         return field.isEmpty()
                 ? new InvalidRequestException(problem)
-                : new InvalidRequestException(name, sentence);
+                : new InvalidRequestException(name, message);
     }
 
     private static void writeFormat(@Nullable JsonFields text, ObjectNode chat) {
-        JsonFields format = text == null ? null : text.inner("format");
+        JsonFields format = text == null ? null : text.nested("format");
         if (format == null) {
             return;
         }
-        ObjectNode written = chat.putObject("response_format");
-        written.set("type", format.get("type"));
-        written.set("json_schema", format.object());
+        ObjectNode responseFormat = chat.putObject("response_format");
+        responseFormat.set("type", format.get("type"));
+        responseFormat.set("json_schema", format.object());
     }
 }

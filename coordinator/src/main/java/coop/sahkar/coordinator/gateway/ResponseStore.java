@@ -9,88 +9,89 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Answers of {@code /v1/responses} that a caller may go on from, in memory only, for {@link
- * GatewayLimits#KEPT_RESPONSE_MILLIS}; the oldest give way. Losing it costs callers to send what
- * was said again. Thread-safe.
+ * Stores {@code /v1/responses} responses in memory for {@link
+ * GatewayLimits#STORED_RESPONSE_TTL_MILLIS}, so that callers can continue from them. The oldest are
+ * evicted first. If an entry is lost, the caller must resend the conversation. Thread-safe.
  */
 final class ResponseStore {
     /**
-     * One answer.
+     * One stored response.
      *
-     * @param account whose it is; others do not find it
-     * @param messages what was said, the answer included; not to be changed
-     * @param response as it was told; not to be changed
+     * @param account its owner; other accounts cannot find it
+     * @param messages the conversation, including this response; must not be modified
+     * @param response the response as it was sent; must not be modified
      */
     record StoredResponse(String account, ArrayNode messages, ObjectNode response) {}
 
-    private record Entry(StoredResponse kept, int bytes, long untilMillis) {}
+    private record Entry(StoredResponse stored, int bytes, long expiresAtMillis) {}
 
     private final Map<String, Entry> entries = new LinkedHashMap<>();
     private long bytes;
 
-    /** Keeps an answer, unless it is too large. */
-    synchronized void put(String id, StoredResponse kept, long nowMillis) {
-        forgetOld(nowMillis);
-        int size = size(kept);
-        if (size > GatewayLimits.MAX_KEPT_RESPONSE_BYTES) {
+    /** Stores a response, unless it is too large. */
+    synchronized void put(String id, StoredResponse stored, long nowMillis) {
+        evictExpired(nowMillis);
+        int size = sizeBytes(stored);
+        if (size > GatewayLimits.MAX_STORED_RESPONSE_BYTES) {
             return;
         }
-        entries.put(id, new Entry(kept, size, nowMillis + GatewayLimits.KEPT_RESPONSE_MILLIS));
+        entries.put(
+                id, new Entry(stored, size, nowMillis + GatewayLimits.STORED_RESPONSE_TTL_MILLIS));
         bytes += size;
-        while (entries.size() > GatewayLimits.MAX_KEPT_RESPONSES
-                || bytes > GatewayLimits.MAX_KEPT_RESPONSES_BYTES) {
-            forget(entries.keySet().iterator().next());
+        while (entries.size() > GatewayLimits.MAX_STORED_RESPONSES
+                || bytes > GatewayLimits.MAX_RESPONSE_STORE_BYTES) {
+            evict(entries.keySet().iterator().next());
         }
     }
 
     /** Drops the oldest messages, system messages aside, until the response can be stored. */
-    static StoredResponse truncated(StoredResponse kept) {
-        int excess = size(kept) - GatewayLimits.MAX_KEPT_RESPONSE_BYTES;
+    static StoredResponse truncated(StoredResponse stored) {
+        int excess = sizeBytes(stored) - GatewayLimits.MAX_STORED_RESPONSE_BYTES;
         ArrayNode messages = Json.array();
-        for (JsonNode message : kept.messages()) {
+        for (JsonNode message : stored.messages()) {
             if (excess > 0 && !message.path("role").asString("").equals("system")) {
                 excess -= Json.bytes(message).length;
             } else {
                 messages.add(message);
             }
         }
-        return new StoredResponse(kept.account(), messages, kept.response());
+        return new StoredResponse(stored.account(), messages, stored.response());
     }
 
-    /** An account's answer, or null. */
+    /** Returns the response if the account owns it; otherwise null. */
     synchronized @Nullable StoredResponse find(String id, String account, long nowMillis) {
-        forgetOld(nowMillis);
+        evictExpired(nowMillis);
         Entry entry = entries.get(id);
-        return entry == null || !entry.kept().account().equals(account) ? null : entry.kept();
+        return entry == null || !entry.stored().account().equals(account) ? null : entry.stored();
     }
 
-    /** Whether there was such an answer; there is none any more. */
+    /** Deletes an account's response; returns true if it existed. */
     synchronized boolean remove(String id, String account, long nowMillis) {
         boolean found = find(id, account, nowMillis) != null;
         if (found) {
-            forget(id);
+            evict(id);
         }
         return found;
     }
 
-    private void forget(String id) {
+    private void evict(String id) {
         Entry entry = entries.remove(id);
         bytes -= entry == null ? 0 : entry.bytes();
     }
 
-    /** The longest kept come first. */
-    private void forgetOld(long nowMillis) {
+    /** Entries are oldest first. */
+    private void evictExpired(long nowMillis) {
         while (!entries.isEmpty()) {
             Map.Entry<String, Entry> oldest = entries.entrySet().iterator().next();
-            if (nowMillis - oldest.getValue().untilMillis() < 0) {
+            if (nowMillis - oldest.getValue().expiresAtMillis() < 0) {
                 return;
             }
-            forget(oldest.getKey());
+            evict(oldest.getKey());
         }
     }
 
-    private static int size(StoredResponse kept) {
-        return Json.written(kept.messages()).getBytes(StandardCharsets.UTF_8).length
-                + Json.bytes(kept.response()).length;
+    private static int sizeBytes(StoredResponse stored) {
+        return Json.write(stored.messages()).getBytes(StandardCharsets.UTF_8).length
+                + Json.bytes(stored.response()).length;
     }
 }

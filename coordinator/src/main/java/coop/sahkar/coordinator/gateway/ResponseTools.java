@@ -10,24 +10,26 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * The functions of a request to {@code /v1/responses}, written anew as a chat's: there they stand
- * one level deeper, and know no namespaces. Who calls a function of one expects its namespace back.
- * Agents send tools of other kinds along, which a service has or has not; those are left out.
+ * Translates the tools of a {@code /v1/responses} request into chat tools, which are nested one
+ * level deeper and have no namespaces. It remembers namespaces because callers expect them back in
+ * tool calls. Tools that are not functions, which agents send in case the provider has them, are
+ * dropped.
  */
 final class ResponseTools {
     private static final String NAME = "name";
     private static final String NAMESPACE = "namespace";
-    private static final List<String> PARTS = List.of("description", "parameters", "strict");
+    private static final List<String> COPIED_FIELDS =
+            List.of("description", "parameters", "strict");
 
-    /** A function as its caller knows it; the namespace is empty where it has none. */
+    /** A function's name as the caller knows it; the namespace may be empty. */
     private record QualifiedName(String namespace, String name) {}
 
-    /** By what the chat calls them. */
+    /** Keyed by the name used in the chat. */
     private final Map<String, QualifiedName> functions = new LinkedHashMap<>();
 
-    private final ArrayNode written = Json.array();
+    private final ArrayNode chatTools = Json.array();
     private final @Nullable JsonNode tools;
-    private boolean lacking;
+    private boolean droppedTools;
 
     /** Reads the field {@code tools}. */
     ResponseTools(@Nullable JsonNode tools) {
@@ -37,91 +39,93 @@ final class ResponseTools {
         }
     }
 
-    private void add(JsonNode some, String namespace) {
-        for (JsonNode tool : some) {
+    private void add(JsonNode toolList, String namespace) {
+        for (JsonNode tool : toolList) {
             String type = tool.path("type").asString("");
             if (type.equals(NAMESPACE)) {
                 add(tool.path("tools"), tool.path(NAME).asString(""));
             } else if (type.isEmpty() || type.equals("function")) {
-                written.add(tool instanceof ObjectNode object ? deeper(object, namespace) : tool);
+                chatTools.add(
+                        tool instanceof ObjectNode object ? toChatTool(object, namespace) : tool);
             } else {
-                lacking = true;
+                droppedTools = true;
             }
         }
     }
 
-    private ObjectNode deeper(ObjectNode tool, String namespace) {
-        QualifiedName named = new QualifiedName(namespace, tool.path(NAME).asString(""));
-        String name = named.name;
+    private ObjectNode toChatTool(ObjectNode tool, String namespace) {
+        QualifiedName qualified = new QualifiedName(namespace, tool.path(NAME).asString(""));
+        String name = qualified.name;
         if (!namespace.isEmpty() && functions.containsKey(name)) {
-            String whole = namespace + "__" + name;
-            name = whole.substring(Math.max(0, whole.length() - Limits.MAX_TOOL_NAME));
+            String prefixed = namespace + "__" + name;
+            name = prefixed.substring(Math.max(0, prefixed.length() - Limits.MAX_TOOL_NAME));
         }
-        functions.putIfAbsent(name, named);
-        ObjectNode chats = Json.object();
-        chats.set("type", tool.get("type"));
-        ObjectNode function = chats.putObject("function");
-        function.set(NAME, tool.path(NAME).isString() ? Json.text(name) : tool.get(NAME));
-        new JsonFields(tool).copy(PARTS, function);
-        return chats;
+        functions.putIfAbsent(name, qualified);
+        ObjectNode chatTool = Json.object();
+        chatTool.set("type", tool.get("type"));
+        ObjectNode function = chatTool.putObject("function");
+        function.set(NAME, tool.path(NAME).isString() ? Json.stringNode(name) : tool.get(NAME));
+        new JsonFields(tool).copy(COPIED_FIELDS, function);
+        return chatTool;
     }
 
-    /** Writes them, and what else is said of them, into a chat. */
-    void write(JsonFields asked, ObjectNode chat) {
+    /**
+     * Writes the tools, {@code tool_choice} and {@code parallel_tool_calls} into a chat request.
+     */
+    void write(JsonFields fields, ObjectNode chat) {
         if (tools != null) {
-            chat.set("tools", tools.isArray() ? written : tools);
+            chat.set("tools", tools.isArray() ? chatTools : tools);
         }
-        JsonNode choice = asked.get("tool_choice");
-        if (choice instanceof ObjectNode one && one.has("tools")) {
+        JsonNode choice = fields.get("tool_choice");
+        if (choice instanceof ObjectNode choiceObject && choiceObject.has("tools")) {
             ObjectNode allowed =
                     chat.putObject("tool_choice")
-                            .put("type", one.path("type").asString(""))
+                            .put("type", choiceObject.path("type").asString(""))
                             .putObject("allowed_tools");
-            allowed.set("mode", one.get("mode"));
-            ArrayNode some = allowed.putArray("tools");
-            for (JsonNode tool : one.get("tools")) {
-                if (tool instanceof ObjectNode named
+            allowed.set("mode", choiceObject.get("mode"));
+            ArrayNode toolList = allowed.putArray("tools");
+            for (JsonNode tool : choiceObject.get("tools")) {
+                if (tool instanceof ObjectNode function
                         && tool.path("type").asString("").equals("function")) {
-                    some.add(chosen(named));
+                    toolList.add(toChatChoice(function));
                 }
             }
-        } else if (choice instanceof ObjectNode one) {
-            chat.set("tool_choice", chosen(one));
+        } else if (choice instanceof ObjectNode choiceObject) {
+            chat.set("tool_choice", toChatChoice(choiceObject));
         } else if (choice != null) {
             chat.set("tool_choice", choice);
         }
-        asked.copy(List.of("parallel_tool_calls"), chat);
+        fields.copy(List.of("parallel_tool_calls"), chat);
     }
 
-    private ObjectNode chosen(ObjectNode tool) {
-        ObjectNode deeper = Json.object();
-        deeper.set("type", tool.get("type"));
-        deeper.putObject("function").put(NAME, inChat(tool));
-        return deeper;
+    private ObjectNode toChatChoice(ObjectNode tool) {
+        ObjectNode chatChoice = Json.object();
+        chatChoice.set("type", tool.get("type"));
+        chatChoice.putObject("function").put(NAME, chatName(tool));
+        return chatChoice;
     }
 
-    /** Whether some tools were left out. */
-    boolean isLacking() {
-        return lacking;
+    boolean hasDroppedTools() {
+        return droppedTools;
     }
 
-    /** What the chat calls a function that an item names. */
-    String inChat(ObjectNode item) {
-        QualifiedName named =
+    /** Returns the chat's name for the function that an item names. */
+    String chatName(ObjectNode item) {
+        QualifiedName qualified =
                 new QualifiedName(item.path(NAMESPACE).asString(""), item.path(NAME).asString(""));
         return functions.entrySet().stream()
-                .filter(one -> one.getValue().equals(named))
+                .filter(entry -> entry.getValue().equals(qualified))
                 .findFirst()
                 .map(Map.Entry::getKey)
-                .orElse(named.name);
+                .orElse(qualified.name);
     }
 
-    /** Names a function in an item as its caller does. */
-    void name(String inChat, ObjectNode item) {
-        QualifiedName named = functions.getOrDefault(inChat, new QualifiedName("", inChat));
-        item.put(NAME, named.name);
-        if (!named.namespace.isEmpty()) {
-            item.put(NAMESPACE, named.namespace);
+    /** Writes the caller's name and namespace for a function into an item. */
+    void putName(String chatName, ObjectNode item) {
+        QualifiedName qualified = functions.getOrDefault(chatName, new QualifiedName("", chatName));
+        item.put(NAME, qualified.name);
+        if (!qualified.namespace.isEmpty()) {
+            item.put(NAMESPACE, qualified.namespace);
         }
     }
 }

@@ -18,144 +18,152 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Answers as {@code /v1/responses} writes them; streams are events with names. Has one choice. */
+/**
+ * Writes a completion in the format of {@code /v1/responses}: one choice, streamed as named
+ * server-sent events.
+ */
 final class ResponsesFormat implements ApiFormat {
 
-    private final ObjectNode shell;
+    private final ObjectNode envelope;
     private final ResponseItems items;
     private final @Nullable CallRules rules;
-    private final BiConsumer<ObjectNode, ObjectNode> keep;
-    private @Nullable OutputParser reader;
+    private final BiConsumer<ObjectNode, ObjectNode> onComplete;
+    private @Nullable OutputParser parser;
     private int sequence;
 
     /**
-     * @param id the response's
-     * @param asked the request's fields
-     * @param tools what the caller calls the functions
-     * @param rules what is taken for a call of a function; null if nothing is
-     * @param keep takes the response when it is complete, and what it says as a chat's message
+     * Creates the format of one response.
+     *
+     * @param id the response id
+     * @param request the request's fields
+     * @param tools maps the chat's tool names back to the caller's
+     * @param rules how to recognize tool calls; null if there are no tools
+     * @param onComplete receives the finished response and its output as a chat message
      */
     ResponsesFormat(
             String id,
             long createdSeconds,
-            JsonFields asked,
+            JsonFields request,
             ResponseTools tools,
             @Nullable CallRules rules,
-            BiConsumer<ObjectNode, ObjectNode> keep) {
+            BiConsumer<ObjectNode, ObjectNode> onComplete) {
         this.items = new ResponseItems(id.replaceFirst("resp_", ""), tools);
         this.rules = rules;
-        this.shell = shell(id, createdSeconds, asked);
-        this.keep = keep;
+        this.envelope = envelope(id, createdSeconds, request);
+        this.onComplete = onComplete;
     }
 
-    private static ObjectNode shell(String id, long createdSeconds, JsonFields asked) {
-        ObjectNode shell = Json.object();
-        shell.put("id", id);
-        shell.put("object", "response");
-        shell.put("created_at", createdSeconds);
-        shell.put("status", "in_progress");
-        shell.put("background", false);
-        shell.putNull("error");
-        shell.putNull("incomplete_details");
-        for (String same :
+    private static ObjectNode envelope(String id, long createdSeconds, JsonFields request) {
+        ObjectNode envelope = Json.object();
+        envelope.put("id", id);
+        envelope.put("object", "response");
+        envelope.put("created_at", createdSeconds);
+        envelope.put("status", "in_progress");
+        envelope.put("background", false);
+        envelope.putNull("error");
+        envelope.putNull("incomplete_details");
+        for (String copiedField :
                 List.of("instructions", "max_output_tokens", "model", "previous_response_id")) {
-            shell.set(same, asked.get(same));
+            envelope.set(copiedField, request.get(copiedField));
         }
-        shell.putArray("output");
-        shell.put("parallel_tool_calls", asked.flag("parallel_tool_calls", true));
-        shell.put("store", asked.flag("store", true));
-        shell.put("temperature", asked.number("temperature").orElse(1));
-        JsonNode format = asked.object().at("/text/format");
+        envelope.putArray("output");
+        envelope.put("parallel_tool_calls", request.flag("parallel_tool_calls", true));
+        envelope.put("store", request.flag("store", true));
+        envelope.put("temperature", request.number("temperature").orElse(1));
+        JsonNode format = request.object().at("/text/format");
         if (format.isObject()) {
-            shell.putObject("text").set("format", format);
+            envelope.putObject("text").set("format", format);
         } else {
-            shell.putObject("text").putObject("format").put("type", "text");
+            envelope.putObject("text").putObject("format").put("type", "text");
         }
-        shell.set(
+        envelope.set(
                 "tool_choice",
-                Objects.requireNonNullElse(asked.get("tool_choice"), Json.text("auto")));
-        JsonNode tools = asked.get("tools");
-        shell.putArray("tools").addAll(tools instanceof ArrayNode all ? all : Json.array());
-        shell.put("top_p", asked.number("top_p").orElse(1));
-        shell.put("truncation", asked.text("truncation", "disabled"));
-        shell.putNull("usage");
-        shell.set("metadata", Objects.requireNonNullElse(asked.get("metadata"), Json.object()));
-        return shell;
+                Objects.requireNonNullElse(request.get("tool_choice"), Json.stringNode("auto")));
+        JsonNode tools = request.get("tools");
+        envelope.putArray("tools").addAll(tools instanceof ArrayNode array ? array : Json.array());
+        envelope.put("top_p", request.number("top_p").orElse(1));
+        envelope.put("truncation", request.text("truncation", "disabled"));
+        envelope.putNull("usage");
+        envelope.set(
+                "metadata", Objects.requireNonNullElse(request.get("metadata"), Json.object()));
+        return envelope;
     }
 
     @Override
-    public void started(Started started) {
-        shell.put("model", started.getModelId());
-        reader = reader == null ? OutputParser.of(started, rules) : reader;
+    public void onStarted(Started started) {
+        envelope.put("model", started.getModelId());
+        parser = parser == null ? OutputParser.of(started, rules) : parser;
     }
 
     @Override
-    public MediaType streamType() {
+    public MediaType streamContentType() {
         return MediaType.EVENT_STREAM;
     }
 
-    /** Codex counts comments as silence, and events only behind the first one are understood. */
+    /**
+     * Codex treats comments as silence, but understands progress events only after the first event.
+     */
     @Override
-    public HttpData ping(String why) {
-        return sequence == 0 ? ApiFormat.comment(why) : inProgress();
+    public HttpData ping(String reason) {
+        return sequence == 0 ? ApiFormat.pingComment(reason) : inProgress();
     }
 
     private HttpData inProgress() {
-        return event("response.in_progress", Json.object().set("response", shell));
+        return event("response.in_progress", Json.object().set("response", envelope));
     }
 
     @Override
-    public List<HttpData> opening(int choice) {
+    public List<HttpData> startEvents(int choice) {
         return List.of(
-                event("response.created", Json.object().set("response", shell)), inProgress());
+                event("response.created", Json.object().set("response", envelope)), inProgress());
     }
 
     @Override
-    public List<HttpData> piece(int choice, Delta delta) {
-        return events(items.take(OutputParser.more(reader, delta.getText())));
+    public List<HttpData> deltaEvents(int choice, Delta delta) {
+        return events(items.append(OutputParser.parseOrText(parser, delta.getText())));
     }
 
     @Override
-    public List<HttpData> ended(int choice, Finished finished) {
+    public List<HttpData> finishEvents(int choice, Finished finished) {
         List<HttpData> events = new ArrayList<>(events(end(finished)));
-        ObjectNode whole = complete(finished);
+        ObjectNode response = completeResponse(finished);
         events.add(
                 event(
-                        "response." + whole.get("status").stringValue(),
-                        Json.object().set("response", whole)));
+                        "response." + response.get("status").stringValue(),
+                        Json.object().set("response", response)));
         return events;
     }
 
     private List<ResponseItems.Event> end(Finished finished) {
         List<ResponseItems.Event> events = new ArrayList<>();
-        if (reader != null) {
-            events.addAll(items.take(reader.end()));
+        if (parser != null) {
+            events.addAll(items.append(parser.end()));
         }
-        events.addAll(items.end(cut(finished)));
+        events.addAll(items.end(isTruncated(finished)));
         return events;
     }
 
-    private static boolean cut(Finished finished) {
+    private static boolean isTruncated(Finished finished) {
         return finished.getReason() == FinishReason.FINISH_REASON_LENGTH;
     }
 
     @Override
-    public List<HttpData> closing(Finished total) {
+    public List<HttpData> endEvents(Finished total) {
         return List.of();
     }
 
     @Override
-    public HttpData broken(Problem problem) {
-        ObjectNode failed = shell.deepCopy();
+    public HttpData errorEvent(Problem problem) {
+        ObjectNode failed = envelope.deepCopy();
         failed.put("status", "failed");
         ObjectNode error = failed.putObject("error");
-        error.put("code", code(problem.kind()));
+        error.put("code", errorCode(problem.kind()));
         error.put("message", problem.message());
         return event("response.failed", Json.object().set("response", failed));
     }
 
-    /** What Codex acts upon: it shortens its chat, waits, gives up, or tries once more. */
-    private static String code(Problem.Kind kind) {
+    /** Codex uses the code to decide whether to shorten its chat, wait, give up or retry. */
+    private static String errorCode(Problem.Kind kind) {
         return switch (kind) {
             case CONTEXT_LENGTH_EXCEEDED -> "context_length_exceeded";
             case RATE_LIMITED, OVERLOADED -> "rate_limit_exceeded";
@@ -165,10 +173,10 @@ final class ResponsesFormat implements ApiFormat {
     }
 
     @Override
-    public HttpData whole(List<Choice> choices, Finished total) {
-        items.take(OutputParser.more(reader, choices.getFirst().text()));
+    public HttpData responseBody(List<Choice> choices, Finished total) {
+        items.append(OutputParser.parseOrText(parser, choices.getFirst().text()));
         end(total);
-        return HttpData.wrap(Json.bytes(complete(total)));
+        return HttpData.wrap(Json.bytes(completeResponse(total)));
     }
 
     @Override
@@ -177,25 +185,25 @@ final class ResponsesFormat implements ApiFormat {
     }
 
     @Override
-    public HttpResponse refused(Problem problem) {
+    public HttpResponse errorResponse(Problem problem) {
         return OpenAiErrors.response(problem);
     }
 
-    private ObjectNode complete(Finished finished) {
-        ObjectNode whole = shell.deepCopy();
-        whole.put("status", cut(finished) ? "incomplete" : "completed");
-        if (cut(finished)) {
-            whole.putObject("incomplete_details").put("reason", "max_output_tokens");
+    private ObjectNode completeResponse(Finished finished) {
+        ObjectNode response = envelope.deepCopy();
+        response.put("status", isTruncated(finished) ? "incomplete" : "completed");
+        if (isTruncated(finished)) {
+            response.putObject("incomplete_details").put("reason", "max_output_tokens");
         }
-        whole.set("output", items.output());
-        ObjectNode usage = whole.putObject("usage");
+        response.set("output", items.output());
+        ObjectNode usage = response.putObject("usage");
         usage.put("input_tokens", finished.getPromptTokens());
         usage.putObject("input_tokens_details").put("cached_tokens", finished.getReusedTokens());
         usage.put("output_tokens", finished.getCompletionTokens());
         usage.putObject("output_tokens_details").put("reasoning_tokens", 0);
         usage.put("total_tokens", finished.getPromptTokens() + finished.getCompletionTokens());
-        keep.accept(whole, items.message());
-        return whole;
+        onComplete.accept(response, items.toChatMessage());
+        return response;
     }
 
     private List<HttpData> events(List<ResponseItems.Event> events) {
@@ -207,6 +215,6 @@ final class ResponsesFormat implements ApiFormat {
         event.put("type", type);
         event.put("sequence_number", sequence++);
         fields.properties().forEach(field -> event.set(field.getKey(), field.getValue()));
-        return HttpData.ofUtf8("event: " + type + "\ndata: " + Json.written(event) + "\n\n");
+        return HttpData.ofUtf8("event: " + type + "\ndata: " + Json.write(event) + "\n\n");
     }
 }

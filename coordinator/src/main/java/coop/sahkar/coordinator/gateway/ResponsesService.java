@@ -15,77 +15,85 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** {@code POST /v1/responses}, and what is kept of its answers. */
+/** Serves {@code POST /v1/responses} and the stored responses. */
 final class ResponsesService extends JsonService {
     private static final int ID_BYTES = 24;
 
     private final SecureRandom random = new SecureRandom();
     private final ResponseStore store = new ResponseStore();
-    private final CompletionDispatcher answering;
+    private final CompletionDispatcher dispatcher;
     private final Time time;
 
-    ResponsesService(CompletionDispatcher answering) {
-        this.answering = answering;
-        this.time = answering.runner().time();
+    ResponsesService(CompletionDispatcher dispatcher) {
+        this.dispatcher = dispatcher;
+        this.time = dispatcher.runner().time();
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         Caller caller = Callers.of(context);
         String account = caller.account();
         try {
-            JsonFields asked = answering.runner().models().asked(whole.content().array());
-            String missing = ItemReferences.resolve(asked.object(), id -> item(id, account));
-            if (missing != null) {
-                return OpenAiErrors.plain(
-                        404, "No item '%s' is kept here; say it again.".formatted(missing), null);
+            JsonFields fields =
+                    dispatcher
+                            .runner()
+                            .models()
+                            .parseWithDefaultModel(httpRequest.content().array());
+            String missingId = ItemReferences.resolve(fields.object(), id -> findItem(id, account));
+            if (missingId != null) {
+                return OpenAiErrors.httpError(
+                        404, "No item '%s' is kept here; say it again.".formatted(missingId), null);
             }
-            ResponseRequest request = read(asked, context);
+            ResponseRequest request = read(fields, context);
             ResponsesFormat format = format(request, account);
-            return ResponseRequest.truncates(asked)
-                    ? answering.startFitting(request.request(), format, caller)
-                    : answering.start(request.request(), format, caller);
-        } catch (InvalidRequestException refused) {
-            return OpenAiErrors.response(refused.problem());
+            return ResponseRequest.allowsTruncation(fields)
+                    ? dispatcher.startTruncating(request.request(), format, caller)
+                    : dispatcher.start(request.request(), format, caller);
+        } catch (InvalidRequestException invalid) {
+            return OpenAiErrors.response(invalid.problem());
         }
     }
 
-    /** What a request would have generated, to have its tokens counted. */
-    GenerateRequest counted(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    /** Returns the generation request whose prompt tokens are to be counted. */
+    GenerateRequest requestToCount(
+            ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         String account = Callers.of(context).account();
-        JsonFields asked = answering.runner().models().asked(whole.content().array());
-        ItemReferences.resolve(asked.object(), id -> item(id, account));
-        return read(asked, context).request().generate();
+        JsonFields fields =
+                dispatcher.runner().models().parseWithDefaultModel(httpRequest.content().array());
+        ItemReferences.resolve(fields.object(), id -> findItem(id, account));
+        return read(fields, context).request().generate();
     }
 
-    private ResponseRequest read(JsonFields asked, ServiceRequestContext context) {
+    private ResponseRequest read(JsonFields fields, ServiceRequestContext context) {
         return ResponseRequest.read(
-                asked,
-                before(asked, Callers.of(context).account()),
+                fields,
+                previousResponse(fields, Callers.of(context).account()),
                 RequestIds.of(context),
                 random.nextLong(1, Long.MAX_VALUE));
     }
 
-    private ResponseStore.@Nullable StoredResponse before(JsonFields asked, String account) {
-        String previous = asked.text("previous_response_id");
-        if (previous == null) {
+    private ResponseStore.@Nullable StoredResponse previousResponse(
+            JsonFields fields, String account) {
+        String previousId = fields.text("previous_response_id");
+        if (previousId == null) {
             return null;
         }
-        ResponseStore.StoredResponse kept = store.find(previous, account, time.unixMillis());
-        if (kept == null) {
+        ResponseStore.StoredResponse stored = store.find(previousId, account, time.unixMillis());
+        if (stored == null) {
             throw new InvalidRequestException(
                     "previous_response_id",
                     "previous_response_id names no response that is kept here; send what was said"
                             + " as input.");
         }
-        return kept;
+        return stored;
     }
 
-    /** An item of an answer that is kept: its id has that of the answer in it. */
-    private @Nullable JsonNode item(String id, String account) {
-        String answer = id.replaceFirst("^[a-z]+_", "resp_").replaceFirst("(?<=.{6})_.*", "");
-        ResponseStore.StoredResponse kept = store.find(answer, account, time.unixMillis());
-        for (JsonNode item : kept == null ? List.<JsonNode>of() : kept.response().path("output")) {
+    /** Finds an item of a stored response; an item's id contains its response's id. */
+    private @Nullable JsonNode findItem(String id, String account) {
+        String responseId = id.replaceFirst("^[a-z]+_", "resp_").replaceFirst("(?<=.{6})_.*", "");
+        ResponseStore.StoredResponse stored = store.find(responseId, account, time.unixMillis());
+        for (JsonNode item :
+                stored == null ? List.<JsonNode>of() : stored.response().path("output")) {
             if (item.path("id").asString("").equals(id)) {
                 return item;
             }
@@ -94,60 +102,60 @@ final class ResponsesService extends JsonService {
     }
 
     private ResponsesFormat format(ResponseRequest request, String account) {
-        byte[] name = new byte[ID_BYTES];
-        random.nextBytes(name);
-        String id = "resp_" + HexFormat.of().formatHex(name);
+        byte[] idBytes = new byte[ID_BYTES];
+        random.nextBytes(idBytes);
+        String id = "resp_" + HexFormat.of().formatHex(idBytes);
         long now = time.unixMillis();
         return new ResponsesFormat(
                 id,
                 now / 1_000,
-                request.asked(),
+                request.fields(),
                 request.tools(),
-                request.request().calls(),
+                request.request().callRules(),
                 (response, message) -> {
                     if (request.store()) {
-                        keep(id, account, request, response, message);
+                        storeResponse(id, account, request, response, message);
                     }
                 });
     }
 
-    private void keep(
+    private void storeResponse(
             String id,
             String account,
             ResponseRequest request,
             ObjectNode response,
             ObjectNode message) {
-        ArrayNode messages = request.said().deepCopy().add(message);
-        ResponseStore.StoredResponse kept =
+        ArrayNode messages = request.history().deepCopy().add(message);
+        ResponseStore.StoredResponse stored =
                 new ResponseStore.StoredResponse(account, messages, response);
-        boolean truncates = ResponseRequest.truncates(request.asked());
-        store.put(id, truncates ? ResponseStore.truncated(kept) : kept, time.unixMillis());
+        boolean truncates = ResponseRequest.allowsTruncation(request.fields());
+        store.put(id, truncates ? ResponseStore.truncated(stored) : stored, time.unixMillis());
     }
 
     /** {@code GET} and {@code DELETE} of {@code /v1/responses/{id}}. */
-    HttpResponse kept(ServiceRequestContext context, HttpRequest request) {
+    HttpResponse serveStored(ServiceRequestContext context, HttpRequest request) {
         String id = String.valueOf(context.pathParam("id"));
         String account = Callers.of(context).account();
         long now = time.unixMillis();
         return switch (request.method()) {
             case GET -> {
-                ResponseStore.StoredResponse kept = store.find(id, account, now);
-                yield kept == null ? missing() : Json.response(200, kept.response());
+                ResponseStore.StoredResponse stored = store.find(id, account, now);
+                yield stored == null ? notFound() : Json.response(200, stored.response());
             }
             case DELETE -> {
-                ObjectNode gone = Json.object().put("id", id).put("object", "response");
+                ObjectNode body = Json.object().put("id", id).put("object", "response");
                 yield store.remove(id, account, now)
-                        ? Json.response(200, gone.put("deleted", true))
-                        : missing();
+                        ? Json.response(200, body.put("deleted", true))
+                        : notFound();
             }
             default ->
-                    OpenAiErrors.plain(405, "This path takes GET and DELETE.", null)
+                    OpenAiErrors.httpError(405, "This path takes GET and DELETE.", null)
                             .mapHeaders(headers ->
                                     headers.withMutations(h -> h.set("allow", "GET, DELETE")));
         };
     }
 
-    private static HttpResponse missing() {
-        return OpenAiErrors.plain(404, "No such response is kept here.", null);
+    private static HttpResponse notFound() {
+        return OpenAiErrors.httpError(404, "No such response is kept here.", null);
     }
 }

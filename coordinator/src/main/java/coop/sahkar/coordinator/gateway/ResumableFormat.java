@@ -21,179 +21,192 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The stream of one answer whose events bear in their ids how far it has come, so that it can go on
- * at another coordinator. There the whole answer is told once more and this leaves out what its
- * reader has: as events are a function of the text, whatever pieces it comes in, and of where the
- * last piece began, the rest follows as it would have. That the text is the same as before, a
- * checksum of it tells; where it is not, the stream ends with an error. Owned by one thread.
+ * Wraps a single-choice stream and records the stream position in each event id, so that another
+ * coordinator can resume it.
+ *
+ * <p>That coordinator replays the whole completion, and this class skips what the client already
+ * has. Events depend only on the text, however it is split into deltas, and on where the last delta
+ * began, so the remaining events match the original stream. A checksum verifies the replayed text;
+ * on a mismatch the stream ends with an error. Confined to one thread.
  */
 final class ResumableFormat implements ApiFormat {
-    private static final int ONLY = 0;
+    private static final int ONLY_CHOICE = 0;
 
-    private final ApiFormat format;
-    private final Function<ResumePoint, String> marks;
+    private final ApiFormat delegate;
+    private final Function<ResumePoint, String> tokenEncoder;
     private final LongSupplier unixMillis;
-    private final StreamPlace seen;
+    private final StreamPlace clientPosition;
     private final boolean resumed;
-    private final CRC32 one = new CRC32();
-    private final CRC32C other = new CRC32C();
+    private final CRC32 crc32 = new CRC32();
+    private final CRC32C crc32c = new CRC32C();
     private final ByteArrayOutputStream replay = new ByteArrayOutputStream();
-    private String mark = "";
-    private long askedAtMillis;
+    private String resumeToken = "";
+    private long requestedAtMillis;
     private boolean replaying;
     private long bytes;
     private int tokens;
-    private int lastEvents;
-    private @Nullable Problem fault;
+    private int finalEventCount;
+    private @Nullable Problem error;
 
     /**
-     * @param format writes the events; the answer is the only one of its request
-     * @param marks what ids say of a session that stands at a point; empty if nothing
-     * @param seen where its reader is; null for a new stream
+     * Wraps a format.
+     *
+     * @param delegate writes the events; the request must have one choice
+     * @param tokenEncoder encodes a resume point for event ids; returns empty if it cannot be
+     *     resumed
+     * @param clientPosition the client's position; null for a new stream
      */
     ResumableFormat(
-            ApiFormat format,
-            Function<ResumePoint, String> marks,
+            ApiFormat delegate,
+            Function<ResumePoint, String> tokenEncoder,
             LongSupplier unixMillis,
-            @Nullable StreamPlace seen) {
-        this.format = format;
-        this.marks = marks;
+            @Nullable StreamPlace clientPosition) {
+        this.delegate = delegate;
+        this.tokenEncoder = tokenEncoder;
         this.unixMillis = unixMillis;
-        this.seen = seen == null ? StreamPlace.getDefaultInstance() : seen;
-        this.resumed = seen != null;
+        this.clientPosition =
+                clientPosition == null ? StreamPlace.getDefaultInstance() : clientPosition;
+        this.resumed = clientPosition != null;
         this.replaying = resumed;
     }
 
     @Override
-    public void started(Started started) {
-        format.started(started);
+    public void onStarted(Started started) {
+        delegate.onStarted(started);
         if (started.hasResume()) {
-            goesOnFrom(started.getResume());
+            onResumePoint(started.getResume());
         }
     }
 
     @Override
-    public void goesOnFrom(ResumePoint point) {
-        mark = marks.apply(point);
-        askedAtMillis = point.getAskedAtMillis();
+    public void onResumePoint(ResumePoint point) {
+        resumeToken = tokenEncoder.apply(point);
+        requestedAtMillis = point.getAskedAtMillis();
     }
 
     @Override
-    public @Nullable Problem fault() {
-        return fault;
+    public @Nullable Problem error() {
+        return error;
     }
 
     @Override
-    public List<HttpData> opening(int choice) {
-        List<HttpData> events = format.opening(choice);
-        return resumed ? List.of() : marked(events, 0, 0, checksum());
+    public List<HttpData> startEvents(int choice) {
+        List<HttpData> events = delegate.startEvents(choice);
+        return resumed ? List.of() : withId(events, 0, 0, checksum());
     }
 
     @Override
-    public List<HttpData> piece(int choice, Delta delta) {
-        if (fault != null) {
+    public List<HttpData> deltaEvents(int choice, Delta delta) {
+        if (error != null) {
             return List.of();
         }
         tokens += delta.getTokensCount();
         byte[] text = delta.getText().getBytes(StandardCharsets.UTF_8);
         if (!replaying) {
-            return text.length == 0 ? List.of() : told(text, 0);
+            return text.length == 0 ? List.of() : eventsFor(text, 0);
         }
         replay.writeBytes(text);
-        return replay.size() < seen.getBytes() + seen.getPieceBytes() ? List.of() : caughtUp();
+        return replay.size() < clientPosition.getBytes() + clientPosition.getPieceBytes()
+                ? List.of()
+                : finishReplay();
     }
 
-    /** All that the reader has was told once more, and perhaps more. */
-    private List<HttpData> caughtUp() {
+    /** Ends the replay, which has reached or passed the client's position. */
+    private List<HttpData> finishReplay() {
         replaying = false;
         byte[] all = replay.toByteArray();
         replay.reset();
-        int whole = (int) seen.getBytes();
-        int begun = seen.getPieceBytes();
+        int receivedBytes = (int) clientPosition.getBytes();
+        int partialDeltaBytes = clientPosition.getPieceBytes();
         List<HttpData> events = new ArrayList<>();
-        told(part(all, 0, whole), 0);
-        if (checksum() != seen.getChecksum()) {
-            fault = otherText();
+        eventsFor(slice(all, 0, receivedBytes), 0);
+        if (checksum() != clientPosition.getChecksum()) {
+            error = replayMismatch();
             return List.of();
         }
-        events.addAll(told(part(all, whole, whole + begun), seen.getPieceEvents()));
-        events.addAll(told(part(all, whole + begun, all.length), 0));
+        events.addAll(
+                eventsFor(
+                        slice(all, receivedBytes, receivedBytes + partialDeltaBytes),
+                        clientPosition.getPieceEvents()));
+        events.addAll(eventsFor(slice(all, receivedBytes + partialDeltaBytes, all.length), 0));
         return events;
     }
 
-    private static byte[] part(byte[] all, int from, int to) {
+    private static byte[] slice(byte[] all, int from, int to) {
         return Arrays.copyOfRange(all, from, to);
     }
 
-    /** The events of a piece of text, but for the first few. */
-    private List<HttpData> told(byte[] text, int without) {
+    /** Returns the events for a piece of text, skipping the first {@code skip}. */
+    private List<HttpData> eventsFor(byte[] text, int skip) {
         if (text.length == 0) {
             return List.of();
         }
-        long before = checksum();
-        Delta piece = Delta.newBuilder().setText(new String(text, StandardCharsets.UTF_8)).build();
-        List<HttpData> events = format.piece(ONLY, piece);
+        long previousChecksum = checksum();
+        Delta delta = Delta.newBuilder().setText(new String(text, StandardCharsets.UTF_8)).build();
+        List<HttpData> events = delegate.deltaEvents(ONLY_CHOICE, delta);
         long from = bytes;
         bytes += text.length;
-        one.update(text);
-        other.update(text);
-        List<HttpData> marked = marked(events, from, text.length, before);
-        return marked.subList(Math.min(without, marked.size()), marked.size());
+        crc32.update(text);
+        crc32c.update(text);
+        List<HttpData> tagged = withId(events, from, text.length, previousChecksum);
+        return tagged.subList(Math.min(skip, tagged.size()), tagged.size());
     }
 
     @Override
-    public List<HttpData> ended(int choice, Finished finished) {
-        if (replaying && replay.size() < seen.getBytes() + seen.getPieceBytes()) {
-            fault = otherText();
+    public List<HttpData> finishEvents(int choice, Finished finished) {
+        if (replaying
+                && replay.size() < clientPosition.getBytes() + clientPosition.getPieceBytes()) {
+            error = replayMismatch();
             return List.of();
         }
-        List<HttpData> events = new ArrayList<>(replaying ? caughtUp() : List.of());
-        if (fault == null) {
-            events.addAll(last(format.ended(choice, finished)));
+        List<HttpData> events = new ArrayList<>(replaying ? finishReplay() : List.of());
+        if (error == null) {
+            events.addAll(withFinalIds(delegate.finishEvents(choice, finished)));
         }
         return events;
     }
 
     @Override
-    public List<HttpData> closing(Finished total) {
-        return last(format.closing(total));
+    public List<HttpData> endEvents(Finished total) {
+        return withFinalIds(delegate.endEvents(total));
     }
 
-    private List<HttpData> last(List<HttpData> events) {
-        List<HttpData> marked = new ArrayList<>();
+    private List<HttpData> withFinalIds(List<HttpData> events) {
+        List<HttpData> tagged = new ArrayList<>();
         for (HttpData event : events) {
-            lastEvents++;
-            if (lastEvents > seen.getLastEvents()) {
-                marked.add(marked(event, place().setLastEvents(lastEvents)));
+            finalEventCount++;
+            if (finalEventCount > clientPosition.getLastEvents()) {
+                tagged.add(withId(event, position().setLastEvents(finalEventCount)));
             }
         }
-        return marked;
+        return tagged;
     }
 
-    private static Problem otherText() {
+    private static Problem replayMismatch() {
         return Problem.of(
                 Problem.Kind.WORKER_LOST,
                 "The answer cannot go on where it was: computed once more it reads otherwise. Ask again.");
     }
 
-    /** Events of one piece: behind the last of them all of it came. */
-    private List<HttpData> marked(List<HttpData> events, long from, int length, long before) {
-        List<HttpData> marked = new ArrayList<>();
+    /** Adds ids to the events of one delta. Only the last id counts the delta as fully received. */
+    private List<HttpData> withId(
+            List<HttpData> events, long from, int length, long previousChecksum) {
+        List<HttpData> tagged = new ArrayList<>();
         for (int i = 0; i < events.size(); i++) {
-            StreamPlace.Builder place = place();
+            StreamPlace.Builder position = position();
             if (i < events.size() - 1) {
-                place.setBytes(from)
-                        .setChecksum(before)
+                position.setBytes(from)
+                        .setChecksum(previousChecksum)
                         .setPieceBytes(length)
                         .setPieceEvents(i + 1);
             }
-            marked.add(marked(events.get(i), place));
+            tagged.add(withId(events.get(i), position));
         }
-        return marked;
+        return tagged;
     }
 
-    private StreamPlace.Builder place() {
-        long age = Math.max(0, unixMillis.getAsLong() - askedAtMillis);
+    private StreamPlace.Builder position() {
+        long age = Math.max(0, unixMillis.getAsLong() - requestedAtMillis);
         return StreamPlace.newBuilder()
                 .setBytes(bytes)
                 .setTokens(tokens)
@@ -201,43 +214,43 @@ final class ResumableFormat implements ApiFormat {
                 .setChecksum(checksum());
     }
 
-    private HttpData marked(HttpData event, StreamPlace.Builder place) {
-        return mark.isEmpty()
+    private HttpData withId(HttpData event, StreamPlace.Builder position) {
+        return resumeToken.isEmpty()
                 ? event
                 : HttpData.ofUtf8(
                         "id: %s.%s\n%s"
                                 .formatted(
-                                        mark,
-                                        ResumeTokens.of(place.build()),
+                                        resumeToken,
+                                        ResumeTokens.encode(position.build()),
                                         event.toStringUtf8()));
     }
 
     private long checksum() {
-        return one.getValue() << Integer.SIZE | other.getValue();
+        return crc32.getValue() << Integer.SIZE | crc32c.getValue();
     }
 
     @Override
-    public MediaType streamType() {
-        return format.streamType();
+    public MediaType streamContentType() {
+        return delegate.streamContentType();
     }
 
     @Override
-    public @Nullable HttpData ping(String why) {
-        return format.ping(why);
+    public @Nullable HttpData ping(String reason) {
+        return delegate.ping(reason);
     }
 
     @Override
-    public HttpData broken(Problem problem) {
-        return format.broken(problem);
+    public HttpData errorEvent(Problem problem) {
+        return delegate.errorEvent(problem);
     }
 
     @Override
-    public HttpData whole(List<Choice> choices, Finished total) {
-        return format.whole(choices, total);
+    public HttpData responseBody(List<Choice> choices, Finished total) {
+        return delegate.responseBody(choices, total);
     }
 
     @Override
-    public HttpResponse refused(Problem problem) {
-        return format.refused(problem);
+    public HttpResponse errorResponse(Problem problem) {
+        return delegate.errorResponse(problem);
     }
 }

@@ -12,156 +12,160 @@ import org.reactivestreams.Subscriber;
 import org.reactivestreams.Subscription;
 
 /**
- * A stream of events that outlives its reader's connection. Each event gets an id; the last of
- * them, up to a bound of bytes, are kept, and a reader that comes back is given what it has not
- * seen. While nobody reads, the stream goes on until the bound is reached, and then waits.
- * Thread-safe.
+ * An event stream that outlives its client's connection. Each event gets an id, and the latest
+ * events are buffered up to a byte limit, so that a reconnecting client receives what it missed.
+ * Without a client, the stream continues until the buffer is full and then pauses. Thread-safe.
  */
 final class ResumableStream implements Subscriber<HttpObject> {
-    private static final String ID = "id: ";
+    private static final String ID_PREFIX = "id: ";
 
     private record BufferedEvent(long number, HttpData event) {}
 
     private final String id;
-    private final Runnable whenReaderLeft;
-    private final Runnable whenDone;
+    private final Runnable onClientDisconnected;
+    private final Runnable onDone;
 
-    // All below: guarded by this.
-    private final Queue<BufferedEvent> kept = new ArrayDeque<>();
+    // The fields below are guarded by this.
+    private final Queue<BufferedEvent> buffer = new ArrayDeque<>();
     private @Nullable Subscription source;
     private @Nullable ResponseHeaders headers;
-    private @Nullable HttpResponseWriter reader;
-    private long keptBytes;
-    private long count;
-    private long dropped;
-    private boolean asked;
+    private @Nullable HttpResponseWriter client;
+    private long bufferedBytes;
+    private long eventCount;
+    private long lastDropped;
+    private boolean requestPending;
     private boolean done;
 
     /**
-     * @param id what its events' ids begin with
-     * @param whenReaderLeft run when the reader's connection is gone before the end
-     * @param whenDone run when the last event has come
+     * Creates a stream without a client.
+     *
+     * @param id the prefix of its event ids
+     * @param onClientDisconnected runs when the client disconnects before the end
+     * @param onDone runs after the last event has arrived
      */
-    ResumableStream(String id, Runnable whenReaderLeft, Runnable whenDone) {
+    ResumableStream(String id, Runnable onClientDisconnected, Runnable onDone) {
         this.id = id;
-        this.whenReaderLeft = whenReaderLeft;
-        this.whenDone = whenDone;
+        this.onClientDisconnected = onClientDisconnected;
+        this.onDone = onDone;
     }
 
     /**
-     * Goes on for a reader; one that read before is hung up on.
+     * Attaches a client, and disconnects the previous one.
      *
-     * @param seen number of the last event it has seen; 0 for none
-     * @return null when events behind that are not kept any more
+     * @param lastSeen the number of the last event that the client received; 0 for none
+     * @return null if the events after that one are no longer buffered
      */
-    @Nullable HttpResponse read(long seen) {
+    @Nullable HttpResponse attach(long lastSeen) {
         HttpResponseWriter writer = HttpResponse.streaming();
-        HttpResponseWriter before;
+        HttpResponseWriter previous;
         synchronized (this) {
-            if (seen < dropped || seen > count) {
+            if (lastSeen < lastDropped || lastSeen > eventCount) {
                 return null;
             }
-            before = reader;
-            reader = writer;
-            replay(writer, seen);
+            previous = client;
+            client = writer;
+            replay(writer, lastSeen);
         }
         var _ =
                 writer.whenComplete()
                         .exceptionally(_ -> {
-                            left(writer);
+                            onDisconnect(writer);
                             return null;
                         });
-        if (before != null) {
-            before.abort();
+        if (previous != null) {
+            previous.abort();
         }
         return writer;
     }
 
-    private void replay(HttpResponseWriter writer, long seen) {
+    private void replay(HttpResponseWriter writer, long lastSeen) {
         if (headers != null) {
             var _ = writer.tryWrite(headers);
         }
-        for (BufferedEvent one : kept) {
-            if (one.number() > seen) {
-                var _ = writer.tryWrite(one.event());
+        for (BufferedEvent buffered : buffer) {
+            if (buffered.number() > lastSeen) {
+                var _ = writer.tryWrite(buffered.event());
             }
         }
         if (done) {
             writer.close();
         } else {
-            askWhenConsumed(writer);
+            requestWhenConsumed(writer);
         }
     }
 
-    /** Nobody comes back: whatever makes the stream is to stop. */
-    void giveUp() {
-        Subscription ending;
+    /** Cancels the source because no client came back. */
+    void cancel() {
+        Subscription subscription;
         synchronized (this) {
-            ending = source;
+            subscription = source;
         }
-        if (ending != null) {
-            ending.cancel();
+        if (subscription != null) {
+            subscription.cancel();
         }
     }
 
-    /** Whether it goes on and nobody reads it. */
-    synchronized boolean deserted() {
-        return reader == null && !done;
+    /** True if the stream is unfinished and has no client. */
+    synchronized boolean isAbandoned() {
+        return client == null && !done;
     }
 
-    private void left(HttpResponseWriter writer) {
+    private void onDisconnect(HttpResponseWriter writer) {
         synchronized (this) {
-            if (done || reader == null || !reader.equals(writer)) {
+            if (done || client == null || !client.equals(writer)) {
                 return;
             }
-            reader = null;
-            ask();
+            client = null;
+            requestNext();
         }
-        whenReaderLeft.run();
+        onClientDisconnected.run();
     }
 
     @Override
     public synchronized void onSubscribe(Subscription subscription) {
         source = subscription;
-        ask();
+        requestNext();
     }
 
     @Override
     public synchronized void onNext(HttpObject object) {
-        asked = false;
-        HttpObject passed = object;
-        if (object instanceof ResponseHeaders begin) {
-            headers = begin;
+        requestPending = false;
+        HttpObject forwarded = object;
+        if (object instanceof ResponseHeaders responseHeaders) {
+            headers = responseHeaders;
         } else if (object instanceof HttpData data) {
-            passed = keep(data);
+            forwarded = bufferEvent(data);
         }
-        HttpResponseWriter writer = reader;
+        HttpResponseWriter writer = client;
         if (writer == null) {
-            ask();
+            requestNext();
         } else {
-            var _ = writer.tryWrite(passed);
-            askWhenConsumed(writer);
+            var _ = writer.tryWrite(forwarded);
+            requestWhenConsumed(writer);
         }
     }
 
-    /** Comments are passed on, and not kept. An id that an event has goes behind the own one. */
-    private HttpData keep(HttpData event) {
+    /**
+     * Numbers and buffers an event; SSE comments pass through. An existing id is appended to the
+     * new one.
+     */
+    private HttpData bufferEvent(HttpData event) {
         String text = event.toStringUtf8();
-        boolean marked = text.startsWith(ID);
-        if (!marked && !text.startsWith("data: ")) {
+        boolean hasId = text.startsWith(ID_PREFIX);
+        if (!hasId && !text.startsWith("data: ")) {
             return event;
         }
-        count++;
-        String rest = marked ? "." + text.substring(ID.length()) : "\n" + text;
-        HttpData named = HttpData.ofUtf8("%s%s.%d%s".formatted(ID, id, count, rest));
-        kept.add(new BufferedEvent(count, named));
-        keptBytes += named.length();
-        while (keptBytes > GatewayLimits.MAX_KEPT_STREAM_BYTES && reader != null) {
-            BufferedEvent oldest = kept.remove();
-            keptBytes -= oldest.event().length();
-            dropped = oldest.number();
+        eventCount++;
+        String suffix = hasId ? "." + text.substring(ID_PREFIX.length()) : "\n" + text;
+        HttpData withId = HttpData.ofUtf8("%s%s.%d%s".formatted(ID_PREFIX, id, eventCount, suffix));
+        buffer.add(new BufferedEvent(eventCount, withId));
+        bufferedBytes += withId.length();
+        while (bufferedBytes > GatewayLimits.MAX_STREAM_BUFFER_BYTES && client != null) {
+            BufferedEvent oldest = buffer.remove();
+            bufferedBytes -= oldest.event().length();
+            lastDropped = oldest.number();
         }
-        return named;
+        return withId;
     }
 
     @Override
@@ -177,27 +181,27 @@ final class ResumableStream implements Subscriber<HttpObject> {
     private void end() {
         synchronized (this) {
             done = true;
-            if (reader != null) {
-                reader.close();
+            if (client != null) {
+                client.close();
             }
         }
-        whenDone.run();
+        onDone.run();
     }
 
-    private void askWhenConsumed(HttpResponseWriter writer) {
-        var _ = writer.whenConsumed().thenRun(this::ask);
+    private void requestWhenConsumed(HttpResponseWriter writer) {
+        var _ = writer.whenConsumed().thenRun(this::requestNext);
     }
 
-    private void ask() {
-        Subscription asking;
+    private void requestNext() {
+        Subscription subscription;
         synchronized (this) {
-            boolean full = reader == null && keptBytes > GatewayLimits.MAX_KEPT_STREAM_BYTES;
-            if (source == null || asked || full) {
+            boolean full = client == null && bufferedBytes > GatewayLimits.MAX_STREAM_BUFFER_BYTES;
+            if (source == null || requestPending || full) {
                 return;
             }
-            asked = true;
-            asking = source;
+            requestPending = true;
+            subscription = source;
         }
-        asking.request(1);
+        subscription.request(1);
     }
 }

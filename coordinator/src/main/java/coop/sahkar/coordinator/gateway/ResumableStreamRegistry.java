@@ -14,20 +14,23 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Streams that can be gone on with after a lost connection, for callers who ask for it: a bounded
- * number, each for a bounded time. Thread-safe.
+ * Holds the streams that clients asked to be able to resume after a lost connection. Their number
+ * and lifetime are limited. Thread-safe.
  */
 final class ResumableStreamRegistry {
-    /** Asks for a stream that can be gone on with. */
-    static final String ASK = "x-sahkar-resumable";
+    /** The request header that asks for a resumable stream. */
+    static final String REQUEST_HEADER = "x-sahkar-resumable";
 
-    /** Names the last event that was seen. */
-    static final String LAST_EVENT = "last-event-id";
+    /** The request header that names the last event received. */
+    static final String LAST_EVENT_ID_HEADER = "last-event-id";
 
     private static final int ID_BYTES = 16;
 
-    /** Of an id: the stream, the event's number, and, for other coordinators, mark and place. */
-    private static final int PARTS = 4;
+    /**
+     * An id has a stream id, an event number and, for other coordinators, a resume token and a
+     * position.
+     */
+    private static final int ID_PARTS = 4;
 
     private final SecureRandom random = new SecureRandom();
     private final ScheduledExecutorService timer;
@@ -38,59 +41,64 @@ final class ResumableStreamRegistry {
     }
 
     /**
-     * Keeps a stream and reads it.
+     * Registers a stream and attaches the first client.
      *
-     * @return the response, or one that refuses when too many are kept
+     * @return the response, or an error response if too many streams are open
      */
-    HttpResponse keep(HttpResponse stream) {
+    HttpResponse register(HttpResponse stream) {
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
         String id = HexFormat.of().formatHex(bytes);
-        ResumableStream kept =
+        ResumableStream resumable =
                 new ResumableStream(
                         id,
-                        () -> later(GatewayLimits.DESERTED_STREAM_MILLIS, () -> desert(id)),
-                        () -> later(GatewayLimits.KEPT_STREAM_MILLIS, () -> forget(id)));
+                        () ->
+                                schedule(
+                                        GatewayLimits.RECONNECT_TIMEOUT_MILLIS,
+                                        () -> cancelIfAbandoned(id)),
+                        () -> schedule(GatewayLimits.FINISHED_STREAM_TTL_MILLIS, () -> remove(id)));
         synchronized (this) {
-            if (streams.size() >= GatewayLimits.MAX_KEPT_STREAMS) {
+            if (streams.size() >= GatewayLimits.MAX_RESUMABLE_STREAMS) {
                 stream.abort();
                 return OpenAiErrors.response(
                         Problem.of(
                                 Problem.Kind.OVERLOADED,
                                 ("%d resumable streams are open, as many as this coordinator keeps;"
                                                 + " try again soon, or without %s.")
-                                        .formatted(GatewayLimits.MAX_KEPT_STREAMS, ASK)));
+                                        .formatted(
+                                                GatewayLimits.MAX_RESUMABLE_STREAMS,
+                                                REQUEST_HEADER)));
             }
-            streams.put(id, kept);
+            streams.put(id, resumable);
         }
-        HttpResponse response = kept.read(0);
-        stream.subscribe(kept, SubscriptionOption.NOTIFY_CANCELLATION);
-        return response == null ? gone() : response;
+        HttpResponse response = resumable.attach(0);
+        stream.subscribe(resumable, SubscriptionOption.NOTIFY_CANCELLATION);
+        return response == null ? notFound() : response;
     }
 
     /**
-     * Goes on behind an event that was seen.
+     * Resumes a stream after the given event.
      *
-     * @return null if its stream is not kept here
+     * @return null if this coordinator does not hold the stream
      */
     @Nullable HttpResponse resume(String lastEventId) {
-        String[] parts = lastEventId.split("\\.", PARTS);
-        ResumableStream kept = parts.length < 2 ? null : find(parts[0]);
-        return kept == null ? null : kept.read(number(parts[1]));
+        String[] parts = lastEventId.split("\\.", ID_PARTS);
+        ResumableStream resumable = parts.length < 2 ? null : find(parts[0]);
+        return resumable == null ? null : resumable.attach(parseNumber(parts[1]));
     }
 
     /**
-     * The stream of an event that was seen, as its id tells it to any coordinator.
+     * Decodes the resume state that any coordinator can read from an event id.
      *
-     * @return null if it does not, or tells it to another caller or of another request
+     * @return null if the id has none, or belongs to another caller or request
      */
-    static ResumeTokens.@Nullable ResumeState elsewhere(
-            String lastEventId, ResumeTokens marks, ResumeTokens.RawRequest asked) {
-        String[] parts = lastEventId.split("\\.", PARTS);
-        return parts.length < PARTS ? null : marks.find(asked, parts[2], parts[3]);
+    static ResumeTokens.@Nullable ResumeState decodeResumeState(
+            String lastEventId, ResumeTokens resumeTokens, ResumeTokens.RawRequest request) {
+        String[] parts = lastEventId.split("\\.", ID_PARTS);
+        return parts.length < ID_PARTS ? null : resumeTokens.decode(request, parts[2], parts[3]);
     }
 
-    private static long number(String text) {
+    private static long parseNumber(String text) {
         try {
             return Long.parseLong(text);
         } catch (NumberFormatException _) {
@@ -98,14 +106,13 @@ final class ResumableStreamRegistry {
         }
     }
 
-    /** There is no such stream. */
-    static HttpResponse gone() {
-        return OpenAiErrors.plain(
+    static HttpResponse notFound() {
+        return OpenAiErrors.httpError(
                 HttpStatus.NOT_FOUND.code(),
                 ("No stream goes on behind this Last-Event-ID: it is over for too long, began without"
                                 + " %s: true, or with another request or key, or it is one of several"
                                 + " answers, or with logprobs, and was kept by a coordinator that is lost.")
-                        .formatted(ASK),
+                        .formatted(REQUEST_HEADER),
                 "stream_not_found");
     }
 
@@ -113,23 +120,23 @@ final class ResumableStreamRegistry {
         return streams.get(id);
     }
 
-    private void desert(String id) {
-        ResumableStream kept = find(id);
-        if (kept != null && kept.deserted()) {
-            forget(id);
-            kept.giveUp();
+    private void cancelIfAbandoned(String id) {
+        ResumableStream resumable = find(id);
+        if (resumable != null && resumable.isAbandoned()) {
+            remove(id);
+            resumable.cancel();
         }
     }
 
-    private synchronized void forget(String id) {
+    private synchronized void remove(String id) {
         streams.remove(id);
     }
 
-    private void later(long millis, Runnable what) {
+    private void schedule(long millis, Runnable task) {
         try {
-            var _ = timer.schedule(what, millis, TimeUnit.MILLISECONDS);
+            var _ = timer.schedule(task, millis, TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException closing) {
-            what.run();
+            task.run();
         }
     }
 }

@@ -22,137 +22,141 @@ import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What one generation needs to survive the loss of a worker: the tokens committed so far, the text
- * delivered, the workers to avoid, and the rules for another try. No I/O and no clock; owned by one
- * thread.
+ * The state and retry policy with which one generation survives the loss of a worker: the committed
+ * tokens, the delivered text and the workers to avoid. No I/O and no clock; confined to one thread.
  *
- * <p>The rules: while no token comes, a generation may lose {@link #MAX_ATTEMPTS} workers, since it
- * may be what kills them. The same ones are tried again until the time for healing is over: a
- * machine that is busy, or changes its parts, fails several tries within a moment. A lost worker is
- * avoided for a while. A route that cannot be drawn is looked for again until the time for finding
- * a spare is over, or, where the pool is on its way to serve the model again, that for healing. A
- * head that found no route for itself has spent the first of these; from then on another may have
- * the session. A first request that finds no route, or only full workers, is refused at once.
+ * <p>Between two tokens, a generation may lose at most {@link #MAX_ATTEMPTS} distinct workers,
+ * because it may be what crashes them. The same workers are retried until the recovery timeout,
+ * because a machine that is busy or is changing its shards can fail several attempts in quick
+ * succession. A lost worker is avoided for a while.
+ *
+ * <p>If no route exists, routing is retried until the reroute timeout, or until the recovery
+ * timeout while the pool is restoring the model's coverage. A head that found no route starting at
+ * itself has used up the reroute timeout; another head may then take over the session. A new
+ * request that finds no route, or only full workers, is rejected immediately.
  *
  * <p>A {@linkplain ComputeFaults compute fault} does not go away by waiting. Its worker is avoided
  * for the rest of the generation, which fails as soon as no other route exists, or with its {@link
  * #MAX_ATTEMPTS}th fault.
  */
 public final class ResumePlan {
-    /** Workers lost in a row while no token comes; also how many tries need no pause. */
+    /**
+     * The limit on workers lost between two tokens; also the number of attempts without backoff.
+     */
     static final int MAX_ATTEMPTS = 3;
 
-    /** Repairs of one head that may have gone unheard when it is lost. */
-    static final int UNHEARD_REPAIRS = 16;
+    /** How many repairs a lost head may have made without the gateway seeing them. */
+    static final int UNSEEN_REPAIRS = 16;
 
-    /** The longest pause between two looks for a route. */
-    static final int MAX_PAUSE_MILLIS = 1_000;
+    /** The longest delay between routing attempts. */
+    static final int MAX_BACKOFF_MILLIS = 1_000;
 
     /** What to do after a failure. */
     public sealed interface Decision {
-        /** Draw a route after a pause. */
-        record Retry(int pauseMillis) implements Decision {}
+        /** Select another route after a delay. */
+        record Retry(int backoffMillis) implements Decision {}
 
-        /** Tell the reader. */
+        /** Report the problem to the client. */
         record GiveUp(Problem problem) implements Decision {}
     }
 
-    /** What to do with an event of a head. */
+    /** What to do with an event from a head. */
     public sealed interface EventAction {
-        /** Pass it to the reader. */
+        /** Forward the event to the client. */
         record Forward(GenerationEvent event) implements EventAction {}
 
-        /** The reader knows it already. */
+        /** Drop the event; the client does not need it. */
         record Drop() implements EventAction {}
 
-        /** The head broke the protocol: its event contradicts what was committed. */
-        record Violation(String sentence) implements EventAction {}
+        /** The head violated the protocol: its event contradicts what was committed. */
+        record Violation(String message) implements EventAction {}
     }
 
-    private final GatewayTimeouts patience;
+    private final GatewayTimeouts timeouts;
     private final TreeMap<String, Long> lostAtMillis = new TreeMap<>();
     private final Set<String> lostSinceToken = new TreeSet<>();
     private final Set<String> faultyWorkers = new TreeSet<>();
     private final List<Integer> committed = new ArrayList<>();
     private @Nullable Ticket ticket;
-    private @Nullable Problem loss;
+    private @Nullable Problem lastFailure;
     private @Nullable String computeFault;
     private int computeFaults;
     private long deliveredBytes;
-    private long lossMillis;
+    private long lastFailureMillis;
     private long firstFailureMillis;
     private int failures;
-    private int turn;
-    private int unheardRepairs = UNHEARD_REPAIRS;
-    private int pauseMillis;
-    private boolean headWithoutSpare;
+    private int firstEpoch;
+    private int unseenRepairs = UNSEEN_REPAIRS;
+    private int backoffMillis;
+    private boolean headFoundNoRoute;
     private int promptTokens = -1;
-    private boolean startedPassed;
-    private boolean heardTokens;
+    private boolean startForwarded;
+    private boolean receivedTokens;
 
-    /** A generation that has no route yet. */
-    public ResumePlan(GatewayTimeouts patience) {
-        this.patience = patience;
-        this.pauseMillis = patience.pauseMillis();
+    /** Creates the plan of a generation that has no route yet. */
+    public ResumePlan(GatewayTimeouts timeouts) {
+        this.timeouts = timeouts;
+        this.backoffMillis = timeouts.backoffMillis();
     }
 
     /**
-     * A generation whose coordinator was lost, behind what its reader has.
+     * Creates the plan of a generation whose coordinator was lost, resuming after what the client
+     * has received.
      *
-     * @param before the right to a route of its session
-     * @param nowMillis from now on another route is looked for
+     * @param previous a ticket of its session
+     * @param nowMillis when the search for another route starts
      */
-    public static ResumePlan goingOn(
-            GatewayTimeouts patience, Resume resume, Ticket before, long nowMillis) {
-        ResumePlan plan = new ResumePlan(patience);
-        plan.ticket = before;
-        plan.turn = Math.clamp(resume.getPoint().getTurn(), 1, before.epoch());
+    public static ResumePlan resuming(
+            GatewayTimeouts timeouts, Resume resume, Ticket previous, long nowMillis) {
+        ResumePlan plan = new ResumePlan(timeouts);
+        plan.ticket = previous;
+        plan.firstEpoch = Math.clamp(resume.getPoint().getTurn(), 1, previous.epoch());
         plan.committed.addAll(resume.getCommittedList());
         plan.deliveredBytes = Math.max(0, resume.getDeliveredBytes());
-        plan.unheardRepairs = UNHEARD_REPAIRS * Math.max(1, resume.getAttempt());
-        plan.loss = Problems.lost("The coordinator was lost.");
-        plan.lossMillis = nowMillis;
+        plan.unseenRepairs = UNSEEN_REPAIRS * Math.max(1, resume.getAttempt());
+        plan.lastFailure = Problems.workerLost("The coordinator was lost.");
+        plan.lastFailureMillis = nowMillis;
         return plan;
     }
 
-    /** Number of the newest route; 0 before the first. */
+    /** The epoch of the latest route; 0 before the first. */
     int epoch() {
         return ticket == null ? 0 : ticket.epoch();
     }
 
     /**
-     * Number of the route for another head. It leaves room for repairs that the head before made
-     * and nobody heard of: stages keep to the highest number they know.
+     * The epoch for a route with a new head. It skips epochs that the previous head may have used
+     * for unseen repairs, because stages accept only the highest epoch they know.
      */
     public int nextEpoch() {
-        return epoch() + unheardRepairs;
+        return epoch() + unseenRepairs;
     }
 
-    /** Number of the request's first route: 1 unless a chat goes on in its session. */
-    public int turn() {
-        return turn;
+    /** The epoch of this request's first route: 1 unless a chat continues a cached session. */
+    public int firstEpoch() {
+        return firstEpoch;
     }
 
-    /** The session to go on with, null before the first route. */
+    /** The session id; null before the first route. */
     @Nullable SessionId session() {
         return ticket == null ? null : ticket.session();
     }
 
-    /** The right to the newest route; null before the first. */
+    /** The ticket of the latest route; null before the first. */
     public @Nullable Ticket ticket() {
         return ticket;
     }
 
-    /** The stages of the newest route; none before the first. */
+    /** The stages of the latest route; empty before the first. */
     List<RouteStage> route() {
         return ticket == null ? List.of() : ticket.stages();
     }
 
     /** Workers the next route must not use. */
-    public Set<String> avoid(long nowMillis) {
+    public Set<String> workersToAvoid(long nowMillis) {
         Set<String> avoid = new TreeSet<>(faultyWorkers);
-        lostAtMillis.forEach((worker, at) -> {
-            if (nowMillis - at < patience.returnMillis()) {
+        lostAtMillis.forEach((worker, lostAt) -> {
+            if (nowMillis - lostAt < timeouts.avoidWorkerMillis()) {
                 avoid.add(worker);
             }
         });
@@ -164,7 +168,7 @@ public final class ResumePlan {
         return Collections.unmodifiableList(committed);
     }
 
-    /** UTF-8 bytes of text passed to the reader. */
+    /** UTF-8 bytes of text delivered to the client. */
     public long deliveredBytes() {
         return deliveredBytes;
     }
@@ -174,71 +178,71 @@ public final class ResumePlan {
         return !committed.isEmpty();
     }
 
-    /** Whether the present head still computes the prompt: it may be silent for longer. */
-    public boolean prefilling() {
-        return !heardTokens;
+    /** True while the current head is processing the prompt and so has a longer timeout. */
+    public boolean isPrefilling() {
+        return !receivedTokens;
     }
 
-    /** A route was drawn and its head is about to be asked. */
-    public void drawn(Ticket route) {
-        turn = ticket == null ? route.epoch() : turn;
+    /** Records a new route whose head is about to be called. */
+    public void onRoute(Ticket route) {
+        firstEpoch = ticket == null ? route.epoch() : firstEpoch;
         ticket = route;
-        unheardRepairs = UNHEARD_REPAIRS;
-        headWithoutSpare = false;
+        unseenRepairs = UNSEEN_REPAIRS;
+        headFoundNoRoute = false;
         promptTokens = -1;
-        heardTokens = false;
+        receivedTokens = false;
     }
 
-    /** Judges an event that is not the last one. */
-    public EventAction take(GenerationEvent event) {
+    /** Validates and records a non-final event. */
+    public EventAction onEvent(GenerationEvent event) {
         return switch (event.getEventCase()) {
-            case STARTED -> takeStarted(event);
+            case STARTED -> onStarted(event);
             case PREFILLED -> new EventAction.Forward(event);
-            case REROUTED -> takeRerouted(event.getRerouted());
+            case REROUTED -> onRerouted(event.getRerouted());
             case LEAVING -> new EventAction.Drop();
-            case DELTA -> takeDelta(event, event.getDelta());
+            case DELTA -> onDelta(event, event.getDelta());
             case FINISHED, FAILED, EVENT_NOT_SET ->
                     new EventAction.Violation("sent an event without content");
         };
     }
 
-    private EventAction takeStarted(GenerationEvent event) {
+    private EventAction onStarted(GenerationEvent event) {
         if (promptTokens >= 0) {
             return new EventAction.Violation("began one generation twice");
         }
         promptTokens = event.getStarted().getPromptTokens();
-        if (startedPassed) {
+        if (startForwarded) {
             return new EventAction.Drop();
         }
-        startedPassed = true;
+        startForwarded = true;
         return new EventAction.Forward(event);
     }
 
-    private EventAction takeRerouted(Rerouted rerouted) {
-        Ticket now = ticket;
-        if (now == null || rerouted.getEpoch() <= now.epoch()) {
+    private EventAction onRerouted(Rerouted rerouted) {
+        Ticket current = ticket;
+        if (current == null || rerouted.getEpoch() <= current.epoch()) {
             return new EventAction.Violation("went back to an older route");
         }
         try {
             ticket =
                     new Ticket(
-                            now.session(),
+                            current.session(),
                             rerouted.getEpoch(),
-                            now.modelId(),
-                            now.blockCount(),
+                            current.modelId(),
+                            current.blockCount(),
                             rerouted.getRouteList().stream().map(Wire::fromWire).toList(),
-                            now.account(),
-                            now.maxPositions(),
-                            now.expiresAtMillis(),
-                            now.generation(),
-                            now.extendedSampling());
+                            current.account(),
+                            current.maxPositions(),
+                            current.expiresAtMillis(),
+                            current.generation(),
+                            current.extendedSampling());
         } catch (IllegalArgumentException e) {
             return new EventAction.Violation("went over to a route that is none");
         }
         return new EventAction.Drop();
     }
 
-    private EventAction takeDelta(GenerationEvent event, Delta delta) {
+    private EventAction onDelta(GenerationEvent event, Delta delta) {
         if (promptTokens < 0 || ticket == null) {
             return new EventAction.Violation("sent tokens before it began");
         }
@@ -251,7 +255,7 @@ public final class ResumePlan {
         if (expected + delta.getTokensCount() > ticket.maxPositions()) {
             return new EventAction.Violation("sent more tokens than its ticket allows");
         }
-        heardTokens = true;
+        receivedTokens = true;
         failures = 0;
         lostSinceToken.clear();
         committed.addAll(delta.getTokensList());
@@ -259,7 +263,7 @@ public final class ResumePlan {
         return new EventAction.Forward(event);
     }
 
-    /** The last event as the reader should see it: counts cover every head that took part. */
+    /** Adjusts the final event so that its token count covers every head that took part. */
     public Finished finish(Finished finished) {
         return finished.getCompletionTokens() >= committed.size()
                 ? finished
@@ -267,26 +271,26 @@ public final class ResumePlan {
     }
 
     /**
-     * A head failed, or reported that a worker behind it did.
+     * Handles a failure of the head, or of a downstream worker that the head reported.
      *
      * @param problem what happened
-     * @param worker id of the worker at fault
+     * @param worker the id of the failed worker
      */
-    public Decision failed(Problem problem, String worker, long nowMillis) {
+    public Decision onFailure(Problem problem, String worker, long nowMillis) {
         if (ComputeFaults.matches(problem)) {
-            return computeFailed(problem.message(), worker, nowMillis);
+            return onComputeFault(problem.message(), worker, nowMillis);
         }
         if (!problem.kind().retryable()) {
             return new Decision.GiveUp(problem);
         }
         computeFault = null;
-        loss = problem;
-        lossMillis = nowMillis;
+        lastFailure = problem;
+        lastFailureMillis = nowMillis;
         lostAtMillis.put(worker, nowMillis);
-        pauseMillis = patience.pauseMillis();
+        backoffMillis = timeouts.backoffMillis();
         boolean full = problem.kind() == Problem.Kind.OVERLOADED;
-        boolean forTheQueue = full && !hasTokens(); // which has a patience of its own
-        if (failures++ == 0 || forTheQueue) {
+        boolean requeueable = full && !hasTokens(); // the admission queue has its own timeout
+        if (failures++ == 0 || requeueable) {
             firstFailureMillis = nowMillis;
         }
         if (!full) {
@@ -295,19 +299,19 @@ public final class ResumePlan {
         if (failures < MAX_ATTEMPTS) {
             return new Decision.Retry(0);
         }
-        boolean hopeless =
+        boolean giveUp =
                 lostSinceToken.size() >= MAX_ATTEMPTS
-                        || forTheQueue
-                        || nowMillis - firstFailureMillis >= patience.healingMillis();
-        return hopeless ? new Decision.GiveUp(problem) : new Decision.Retry(MAX_PAUSE_MILLIS);
+                        || requeueable
+                        || nowMillis - firstFailureMillis >= timeouts.recoveryMillis();
+        return giveUp ? new Decision.GiveUp(problem) : new Decision.Retry(MAX_BACKOFF_MILLIS);
     }
 
-    private Decision computeFailed(String cause, String worker, long nowMillis) {
+    private Decision onComputeFault(String cause, String worker, long nowMillis) {
         faultyWorkers.add(worker);
         computeFault = cause;
-        loss = Problems.lost(cause); // reported if the other workers stay full
-        lossMillis = nowMillis;
-        pauseMillis = patience.pauseMillis();
+        lastFailure = Problems.workerLost(cause); // reported if the other workers stay full
+        lastFailureMillis = nowMillis;
+        backoffMillis = timeouts.backoffMillis();
         return ++computeFaults < MAX_ATTEMPTS ? new Decision.Retry(0) : failedOnEveryRoute();
     }
 
@@ -324,59 +328,60 @@ public final class ResumePlan {
     }
 
     /**
-     * A head looked for a route that begins at itself, for as long as is sensible, and found none.
+     * Handles a head that timed out looking for a replacement route starting at itself.
      *
-     * @param worker id of the worker whose loss began it
+     * @param worker the id of the worker whose loss started the search
      */
-    public Decision withoutSpare(Problem problem, String worker, long nowMillis) {
-        Decision next = failed(problem, worker, nowMillis);
-        headWithoutSpare = true;
-        lossMillis = nowMillis - patience.spareMillis();
-        return next;
+    public Decision onHeadFoundNoRoute(Problem problem, String worker, long nowMillis) {
+        Decision decision = onFailure(problem, worker, nowMillis);
+        headFoundNoRoute = true;
+        lastFailureMillis = nowMillis - timeouts.rerouteMillis();
+        return decision;
     }
 
-    /** Whether the head of the newest route found no other for itself. */
-    public boolean headWithoutSpare() {
-        return headWithoutSpare;
+    /** True if the current head found no replacement route starting at itself. */
+    public boolean headFoundNoRoute() {
+        return headFoundNoRoute;
     }
 
     /**
-     * No route could be drawn.
+     * Handles a failed routing attempt.
      *
-     * @param healing whether the pool is on its way to serve the model again
+     * @param recovering whether the pool is restoring the model's coverage
      */
-    public Decision noRoute(Problem problem, boolean healing, long nowMillis) {
-        Problem before = loss;
-        if (before == null || !problem.kind().retryable()) {
+    public Decision onNoRoute(Problem problem, boolean recovering, long nowMillis) {
+        Problem previous = lastFailure;
+        if (previous == null || !problem.kind().retryable()) {
             return new Decision.GiveUp(problem);
         }
         if (computeFault != null && problem.kind() == Problem.Kind.MODEL_INCOMPLETE) {
             return failedOnEveryRoute();
         }
-        boolean wait = before.kind() != Problem.Kind.OVERLOADED || hasTokens();
-        int most =
-                healing && computeFault == null ? patience.healingMillis() : patience.spareMillis();
-        if (!wait || nowMillis - lossMillis >= most) {
-            return new Decision.GiveUp(before.withoutRoute(problem));
+        boolean shouldWait = previous.kind() != Problem.Kind.OVERLOADED || hasTokens();
+        int timeoutMillis =
+                recovering && computeFault == null
+                        ? timeouts.recoveryMillis()
+                        : timeouts.rerouteMillis();
+        if (!shouldWait || nowMillis - lastFailureMillis >= timeoutMillis) {
+            return new Decision.GiveUp(previous.withoutRoute(problem));
         }
-        int pause = pauseMillis;
-        pauseMillis = Math.min(2 * pause, MAX_PAUSE_MILLIS);
-        return new Decision.Retry(pause);
+        int delayMillis = backoffMillis;
+        backoffMillis = Math.min(2 * delayMillis, MAX_BACKOFF_MILLIS);
+        return new Decision.Retry(delayMillis);
     }
 
-    /** A repair of the session is over, if the route is not the first of its turn. */
-    void tellRepaired(RepairTracker log) {
-        Ticket newest = ticket();
-        if (newest != null && epoch() > turn()) {
-            log.finished(newest.session(), epoch());
+    /** Reports a finished repair, unless the route is the request's first. */
+    void reportRepaired(RepairTracker log) {
+        Ticket current = ticket();
+        if (current != null && epoch() > firstEpoch()) {
+            log.onFinished(current.session(), epoch());
         }
     }
 
-    /** The generation is over. */
-    void tellEnded(RepairTracker log, boolean well) {
-        Ticket newest = ticket();
-        if (newest != null) {
-            log.ended(newest.session(), well);
+    void reportEnded(RepairTracker log, boolean succeeded) {
+        Ticket current = ticket();
+        if (current != null) {
+            log.onSessionEnded(current.session(), succeeded);
         }
     }
 }

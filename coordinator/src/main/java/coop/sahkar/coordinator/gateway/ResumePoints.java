@@ -13,31 +13,34 @@ import coop.sahkar.proto.v1.ResumePoint;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What lets a reader go on through another coordinator: written into events, and checked. */
+/**
+ * Creates and validates resume points, with which a client resumes a generation through another
+ * coordinator.
+ */
 final class ResumePoints {
     private ResumePoints() {}
 
-    static ResumePoint of(SealedTicket ticket, int turn, long askedAtMillis) {
+    static ResumePoint of(SealedTicket ticket, int firstEpoch, long requestedAtMillis) {
         return ResumePoint.newBuilder()
                 .setTicket(Tickets.toWire(ticket))
-                .setTurn(turn)
-                .setAskedAtMillis(askedAtMillis)
+                .setTurn(firstEpoch)
+                .setAskedAtMillis(requestedAtMillis)
                 .build();
     }
 
-    /** The head's word, with how to go on without this coordinator. */
-    static GenerationEvent started(
+    /** Adds the resume point and the coordinators' addresses to the head's start event. */
+    static GenerationEvent addToStarted(
             GenerationEvent event, @Nullable ResumePoint point, List<String> coordinators) {
-        GenerationEvent.Builder told = event.toBuilder();
-        told.getStartedBuilder().addAllCoordinators(coordinators);
+        GenerationEvent.Builder builder = event.toBuilder();
+        builder.getStartedBuilder().addAllCoordinators(coordinators);
         if (point != null) {
-            told.getStartedBuilder().setResume(point);
+            builder.getStartedBuilder().setResume(point);
         }
-        return told.build();
+        return builder.build();
     }
 
-    /** Another route, for a reader that began with an earlier one. */
-    static GenerationEvent rerouted(
+    /** Returns the event that announces a new route to a client. */
+    static GenerationEvent reroutedEvent(
             int epoch, List<RouteStage> route, @Nullable ResumePoint point) {
         Rerouted.Builder rerouted =
                 Rerouted.newBuilder()
@@ -50,21 +53,21 @@ final class ResumePoints {
     }
 
     /**
-     * What is wrong with a wish to go on.
+     * Returns the problem with a resume request, or null if it is valid.
      *
-     * @param ticket the ticket in it, if somebody of the pool has signed it
+     * @param ticket the request's ticket; null unless a coordinator of the pool signed it
      */
-    static @Nullable Problem fault(Resume resume, @Nullable Ticket ticket) {
+    static @Nullable Problem validate(Resume resume, @Nullable Ticket ticket) {
         if (ticket == null) {
             return Problem.of(
                     Problem.Kind.UNAUTHORIZED,
                     "No coordinator of this pool has signed the ticket to go on with, or it is too old.");
         }
-        boolean fits =
+        boolean valid =
                 resume.getCommittedCount() <= ticket.maxPositions()
                         && resume.getAttempt() >= 0
                         && resume.getAttempt() <= GatewayLimits.MAX_RESUME_ATTEMPTS;
-        return fits
+        return valid
                 ? null
                 : Problem.inField("resume", "More tokens or tries are named than there can be.");
     }

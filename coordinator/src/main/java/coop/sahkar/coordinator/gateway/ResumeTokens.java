@@ -18,13 +18,15 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes into the ids of events how a stream goes on at another coordinator, and reads it there.
- * The right to the session travels as a ticket that any coordinator of the pool has signed; where a
- * ticket names the caller, it bears a hash of who asked what instead. So the id is of use only to
- * the same caller with the same request. Thread-safe.
+ * Encodes and decodes the resume tokens in event ids, which let another coordinator resume a
+ * stream.
+ *
+ * <p>A token authorizes access to the session with a ticket signed by any coordinator of the pool.
+ * In place of the account, that ticket holds a hash of the caller and the request, so an id works
+ * only for the same caller and the same request. Thread-safe.
  */
 final class ResumeTokens {
-    private static final String WHAT = "sahkar-stream-mark";
+    private static final String HASH_DOMAIN = "sahkar-stream-mark";
     private static final int PROOF_BYTES = 16;
     private static final Base64.Encoder ENCODER = Base64.getUrlEncoder().withoutPadding();
 
@@ -32,7 +34,9 @@ final class ResumeTokens {
     private final LongSupplier unixMillis;
 
     /**
-     * @param unixMillis the time that ids are dated with
+     * Creates a codec.
+     *
+     * @param unixMillis the clock that timestamps event ids
      */
     ResumeTokens(GenerationRunner runner, LongSupplier unixMillis) {
         this.runner = runner;
@@ -40,23 +44,23 @@ final class ResumeTokens {
     }
 
     /**
-     * A request, as it came.
+     * A request as received.
      *
-     * @param account whose it is
-     * @param chat to which of the two endpoints it came
-     * @param body its bytes; not to be changed
+     * @param account the caller's account
+     * @param chat true for the chat endpoint, false for plain completions
+     * @param body the request body; must not be modified
      */
     @SuppressWarnings("ArrayRecordComponent")
     record RawRequest(String account, boolean chat, byte[] body) {}
 
     /**
-     * A stream to go on with.
+     * A decoded event id.
      *
-     * @param mark what its answer is called, and its seed
-     * @param resume how to go on with its session
-     * @param place how far its reader has come
+     * @param token the completion's identifiers and seed
+     * @param resume how to resume its session
+     * @param position the client's position in the stream
      */
-    record ResumeState(StreamMark mark, Resume resume, StreamPlace place) {}
+    record ResumeState(StreamMark token, Resume resume, StreamPlace position) {}
 
     /** Unix time, in milliseconds. */
     long now() {
@@ -64,77 +68,80 @@ final class ResumeTokens {
     }
 
     /**
-     * What the ids of a stream have in common from here on; empty where it cannot go on elsewhere.
+     * Returns the token shared by a stream's following event ids; empty if the stream cannot be
+     * resumed elsewhere.
      *
-     * @param named seed and names of the answer
-     * @param point where its session stands
+     * @param identity the completion's seed and identifiers
+     * @param point the session's resume point
      */
-    String of(RawRequest asked, StreamMark named, ResumePoint point) {
-        Ticket ticket = runner.ticketOf(point.getTicket());
+    String encode(RawRequest request, StreamMark identity, ResumePoint point) {
+        Ticket ticket = runner.verifyTicket(point.getTicket());
         if (ticket == null) {
             return "";
         }
-        StreamMark.Builder mark =
-                named.toBuilder()
+        StreamMark.Builder token =
+                identity.toBuilder()
                         .setCallerMark(ticket.account())
                         .setTurn(point.getTurn())
                         .setAskedAtMillis(point.getAskedAtMillis());
-        SealedTicket proof = runner.seal(bearing(ticket, hash(asked, mark.build())));
+        SealedTicket proof = runner.signTicket(withAccount(ticket, hash(request, token.build())));
         if (proof == null) {
             return "";
         }
         String text =
-                ENCODER.encodeToString(mark.setProof(Tickets.toWire(proof)).build().toByteArray());
-        return text.length() > GatewayLimits.MAX_STREAM_MARK_CHARS ? "" : text;
+                ENCODER.encodeToString(token.setProof(Tickets.toWire(proof)).build().toByteArray());
+        return text.length() > GatewayLimits.MAX_RESUME_TOKEN_CHARS ? "" : text;
     }
 
-    /** The part of an id that is its event's own. */
-    static String of(StreamPlace place) {
-        return ENCODER.encodeToString(place.toByteArray());
+    /** Encodes the per-event part of an id. */
+    static String encode(StreamPlace position) {
+        return ENCODER.encodeToString(position.toByteArray());
     }
 
     /**
-     * Reads the id of the last event that a reader has seen.
+     * Decodes the id of the last event that a client received.
      *
-     * @param mark the part that its stream's ids have in common
-     * @param place the part that is its own
-     * @return null if it is none, is too old, or belongs to another caller or request
+     * @param token the part shared by the stream's ids
+     * @param position the per-event part
+     * @return null if the id is malformed, has expired, or belongs to another caller or request
      */
-    @Nullable ResumeState find(RawRequest asked, String mark, String place) {
+    @Nullable ResumeState decode(RawRequest request, String token, String position) {
         try {
-            StreamMark read = StreamMark.parseFrom(Base64.getUrlDecoder().decode(mark));
-            StreamPlace at = StreamPlace.parseFrom(Base64.getUrlDecoder().decode(place));
-            Ticket proof = runner.ticketOf(read.getProof());
-            if (proof == null || !proof.account().equals(hash(asked, read))) {
+            StreamMark parsedToken = StreamMark.parseFrom(Base64.getUrlDecoder().decode(token));
+            StreamPlace parsedPosition =
+                    StreamPlace.parseFrom(Base64.getUrlDecoder().decode(position));
+            Ticket proof = runner.verifyTicket(parsedToken.getProof());
+            if (proof == null || !proof.account().equals(hash(request, parsedToken))) {
                 return null;
             }
-            Resume resume = resume(read, at, proof);
-            return resume == null ? null : new ResumeState(read, resume, at);
+            Resume resume = toResume(parsedToken, parsedPosition, proof);
+            return resume == null ? null : new ResumeState(parsedToken, resume, parsedPosition);
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
             return null;
         }
     }
 
-    private @Nullable Resume resume(StreamMark mark, StreamPlace place, Ticket proof) {
-        long eventMillis = mark.getAskedAtMillis() + place.getAgeTenths() * 100L;
-        long sinceMillis = unixMillis.getAsLong() - eventMillis;
-        SealedTicket ticket = runner.seal(bearing(proof, mark.getCallerMark()));
-        if (sinceMillis > GatewayLimits.MARK_MILLIS || ticket == null) {
+    private @Nullable Resume toResume(StreamMark token, StreamPlace position, Ticket proof) {
+        long eventMillis = token.getAskedAtMillis() + position.getAgeTenths() * 100L;
+        long ageMillis = unixMillis.getAsLong() - eventMillis;
+        SealedTicket ticket = runner.signTicket(withAccount(proof, token.getCallerMark()));
+        if (ageMillis > GatewayLimits.RESUME_TOKEN_TTL_MILLIS || ticket == null) {
             return null;
         }
-        ResumePoint point = ResumePoints.of(ticket, mark.getTurn(), mark.getAskedAtMillis());
-        // Each try needs a route of its own number, and nobody counts a reader's tries: time does.
-        long attempt = Math.clamp(1 + sinceMillis / 100, 1, GatewayLimits.MAX_RESUME_ATTEMPTS);
-        // A token has a byte at least: nobody has heard more of them than bytes.
-        long heard = Math.clamp(place.getTokens(), 0, place.getBytes());
+        ResumePoint point = ResumePoints.of(ticket, token.getTurn(), token.getAskedAtMillis());
+        // Each attempt needs its own epoch. Attempts are not tracked, so derive the number from
+        // elapsed time.
+        long attempt = Math.clamp(1 + ageMillis / 100, 1, GatewayLimits.MAX_RESUME_ATTEMPTS);
+        // A token has at least one byte, so the byte count bounds the token count.
+        long receivedTokens = Math.clamp(position.getTokens(), 0, position.getBytes());
         return Resume.newBuilder()
                 .setPoint(point)
                 .setAttempt((int) attempt)
-                .setHeardTokens((int) heard)
+                .setHeardTokens((int) receivedTokens)
                 .build();
     }
 
-    private static Ticket bearing(Ticket ticket, String account) {
+    private static Ticket withAccount(Ticket ticket, String account) {
         return new Ticket(
                 ticket.session(),
                 ticket.epoch(),
@@ -148,23 +155,23 @@ final class ResumeTokens {
                 ticket.extendedSampling());
     }
 
-    /** Of who asked what, and of all that the mark says beside its proof. */
-    private static String hash(RawRequest asked, StreamMark mark) {
+    /** Hashes the caller, the request and every field of the token except its proof. */
+    private static String hash(RawRequest request, StreamMark token) {
         try {
             MessageDigest digest = MessageDigest.getInstance("SHA-256");
-            update(digest, WHAT);
-            update(digest, asked.account());
-            update(digest, mark.getCallerMark());
+            update(digest, HASH_DOMAIN);
+            update(digest, request.account());
+            update(digest, token.getCallerMark());
             digest.update(
                     ByteBuffer.allocate(2 * Integer.BYTES + 4 * Long.BYTES)
-                            .putInt(asked.chat() ? 1 : 0)
-                            .putInt(mark.getTurn())
-                            .putLong(mark.getAskedAtMillis())
-                            .putLong(mark.getSeed())
-                            .putLong(mark.getAnswer())
-                            .putLong(mark.getCreatedSeconds())
+                            .putInt(request.chat() ? 1 : 0)
+                            .putInt(token.getTurn())
+                            .putLong(token.getAskedAtMillis())
+                            .putLong(token.getSeed())
+                            .putLong(token.getAnswer())
+                            .putLong(token.getCreatedSeconds())
                             .flip());
-            return HexFormat.of().formatHex(digest.digest(asked.body()), 0, PROOF_BYTES);
+            return HexFormat.of().formatHex(digest.digest(request.body()), 0, PROOF_BYTES);
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException("every Java has SHA-256", e);
         }

@@ -9,103 +9,106 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The runs behind one answer: a few at a time, so that many texts do not fill the queue, and what
- * ends one ends all. Thread-safe.
+ * The generation runs behind one response. Only a few run concurrently, so that a request with many
+ * inputs does not fill the admission queue. They are cancelled together. Thread-safe.
  */
 final class RunGroup {
-    private record PendingRun(GenerationListener reader, Consumer<GenerationListener> start) {}
+    private record PendingRun(GenerationListener listener, Consumer<GenerationListener> start) {}
 
-    private final Queue<PendingRun> waiting = new ArrayDeque<>();
+    private final Queue<PendingRun> pending = new ArrayDeque<>();
     private final List<GenerationRun> running = new ArrayList<>();
     private boolean cancelled;
 
-    /** One more run, which is started when it is its turn. */
-    synchronized void add(GenerationListener reader, Consumer<GenerationListener> start) {
-        waiting.add(new PendingRun(reader, start));
+    /** Queues a run, which starts when a slot is free. */
+    synchronized void add(GenerationListener listener, Consumer<GenerationListener> start) {
+        pending.add(new PendingRun(listener, start));
     }
 
-    /** Starts the first ones. */
+    /** Starts the first runs, up to the concurrency limit. */
     void start() {
-        for (int i = 0; i < GatewayLimits.RUNS_AT_ONCE; i++) {
-            next();
+        for (int i = 0; i < GatewayLimits.MAX_CONCURRENT_RUNS; i++) {
+            startNext();
         }
     }
 
-    private void next() {
-        PendingRun one;
+    private void startNext() {
+        PendingRun pendingRun;
         synchronized (this) {
-            one = waiting.poll();
+            pendingRun = pending.poll();
         }
-        if (one != null) {
-            one.start.accept(new SlotListener(one.reader));
+        if (pendingRun != null) {
+            pendingRun.start.accept(new SlotListener(pendingRun.listener));
         }
     }
 
-    /** Cancels all, outside any lock: each has a turn of its own. */
+    /** Cancels all runs, outside the lock because each run has its own synchronization context. */
     void cancel() {
-        List<GenerationRun> begun;
-        List<PendingRun> others;
+        List<GenerationRun> active;
+        List<PendingRun> notStarted;
         synchronized (this) {
             cancelled = true;
-            begun = List.copyOf(running);
+            active = List.copyOf(running);
             running.clear();
-            others = List.copyOf(waiting);
-            waiting.clear();
+            notStarted = List.copyOf(pending);
+            pending.clear();
         }
-        begun.forEach(GenerationRun::cancel);
-        others.forEach(one -> one.reader.abandoned());
+        active.forEach(GenerationRun::cancel);
+        notStarted.forEach(pendingRun -> pendingRun.listener.onAbandoned());
     }
 
-    private synchronized boolean enter(GenerationRun begun) {
+    private synchronized boolean register(GenerationRun run) {
         if (!cancelled) {
-            running.add(begun);
+            running.add(run);
         }
         return !cancelled;
     }
 
-    /** Lets the next run begin when one is over. */
+    /** Starts the next pending run when this one finishes. */
     private final class SlotListener extends ForwardingListener {
-        SlotListener(GenerationListener reader) {
-            super(reader);
+        SlotListener(GenerationListener listener) {
+            super(listener);
         }
 
         @Override
-        public void event(GenerationEvent event) {
-            super.event(event);
+        public void onEvent(GenerationEvent event) {
+            super.onEvent(event);
             if (event.hasFinished()) {
-                next();
+                startNext();
             }
         }
     }
 
-    /** Hears of one of the runs. What it asks of its own run takes effect when its turn is over. */
+    /**
+     * Listens to one of the runs. Calls to the run from a callback take effect after that callback
+     * returns.
+     */
     abstract static class RunListener implements GenerationListener {
-        private final RunGroup runs;
+        private final RunGroup group;
         private @Nullable GenerationRun run;
 
-        RunListener(RunGroup runs) {
-            this.runs = runs;
+        RunListener(RunGroup group) {
+            this.group = group;
         }
 
         @Override
-        public void begun(GenerationRun begun) {
-            run = begun;
-            if (runs.enter(begun)) {
-                begun.next();
+        public void onBegin(GenerationRun newRun) {
+            run = newRun;
+            if (group.register(newRun)) {
+                newRun.requestNext();
             } else {
-                begun.cancel();
+                newRun.cancel();
             }
         }
 
-        /** Asks for the next event. */
-        final void next() {
-            GenerationRun asking = run;
-            if (asking != null) {
-                asking.next();
+        /** Requests the next event. */
+        final void requestNext() {
+            GenerationRun current = run;
+            if (current != null) {
+                current.requestNext();
             }
         }
 
         @Override
-        public void waiting(long millis, String why) {}
+        public void onWaiting(long millis, String reason) {}
     }
 }

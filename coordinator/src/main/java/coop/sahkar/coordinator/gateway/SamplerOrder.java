@@ -86,7 +86,7 @@ final class SamplerOrder {
      * @param adjusted receives the names of parameters that are set but have no effect
      */
     static void apply(JsonFields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
-        String field = fields.spelling(NAMES);
+        String field = fields.firstPresent(NAMES);
         List<String> entries = entries(fields, field);
         if (entries.isEmpty()) {
             return;
@@ -118,7 +118,7 @@ final class SamplerOrder {
             entries =
                     given.valueStream()
                             .limit(MAX_ENTRIES + 1)
-                            .map(one -> one.asString("?"))
+                            .map(element -> element.asString("?"))
                             .toList();
         } else if (given.isString()) {
             String text = given.stringValue().strip();

@@ -8,20 +8,18 @@ import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;
 
 /**
- * Reads how tokens are to be chosen. What is absent is off; the temperature is then 1, as with
- * OpenAI. Ranges are checked by {@link RequestRules}.
+ * Parses the sampling parameters. Absent samplers are disabled, and the temperature defaults to 1,
+ * as with OpenAI. {@link RequestRules} checks the ranges.
  */
 final class SamplingReader {
-    /**
-     * Stands for a top_p of 0: on the wire 0 means unset. Only the likeliest token passes either.
-     */
+    /** Replaces a top_p of 0, which means unset on the wire. Both keep only the top token. */
     private static final float ALMOST_ZERO = 1e-6f;
 
-    /** What programs send that cannot leave the seed out. */
-    private static final long ANY_SEED = -1;
+    /** Asks for a random seed; sent by clients that cannot omit the field. */
+    private static final long RANDOM_SEED = -1;
 
-    /** The same, as llama.cpp's programs write it. */
-    private static final long LLAMA_SEED = 0xFFFF_FFFFL;
+    /** llama.cpp's unsigned value for a random seed. */
+    private static final long LLAMA_RANDOM_SEED = 0xFFFF_FFFFL;
 
     // Spellings of llama-server, vLLM, KoboldCpp and SillyTavern. The first one present counts.
     static final List<String> TYPICAL_P = List.of("typical_p", "typ_p", "typical");
@@ -57,13 +55,13 @@ final class SamplingReader {
     /**
      * Reads the sampling parameters.
      *
-     * @param drawnSeed the seed if the request has none
+     * @param randomSeed the seed if the request has none
      * @param adjusted receives the names of parameters that are set but have no effect
      */
-    static SamplingMessage read(JsonFields fields, long drawnSeed, List<String> adjusted) {
-        String windowName = fields.spelling(PENALTY_WINDOW);
+    static SamplingMessage read(JsonFields fields, long randomSeed, List<String> adjusted) {
+        String windowName = fields.firstPresent(PENALTY_WINDOW);
         long window =
-                fields.whole(windowName, -1, Limits.MAX_POSITIONS)
+                fields.integer(windowName, -1, Limits.MAX_POSITIONS)
                         .orElse(RequestRules.WHOLE_SESSION);
         SamplingMessage.Builder sampling =
                 SamplingMessage.newBuilder()
@@ -72,59 +70,60 @@ final class SamplingReader {
                                         ? number(fields, "temperature", 1)
                                         : 0)
                         .setTopK((int) topK(fields))
-                        .setTopP(nucleus(fields, "top_p"))
+                        .setTopP(probabilityMass(fields, "top_p"))
                         .setMinP(number(fields, "min_p", 0))
-                        .setTypicalP(nucleus(fields, fields.spelling(TYPICAL_P)))
+                        .setTypicalP(probabilityMass(fields, fields.firstPresent(TYPICAL_P)))
                         .setRepetitionPenalty(
-                                number(fields, fields.spelling(REPETITION_PENALTY), 1))
+                                number(fields, fields.firstPresent(REPETITION_PENALTY), 1))
                         .setFrequencyPenalty(number(fields, "frequency_penalty", 0))
                         .setPresencePenalty(number(fields, "presence_penalty", 0))
                         .setPenaltyWindow((int) window)
-                        .setSeed(seed(fields, drawnSeed));
+                        .setSeed(seed(fields, randomSeed));
         ExtendedSamplingReader.read(fields, sampling, adjusted);
         if (window == 0 && windowName.equals("repeat_last_n")) { // as in llama.cpp and Ollama
             SamplerOrder.turnOff(SamplerType.PENALTIES, fields, sampling, adjusted);
         }
         SamplerOrder.apply(fields, sampling, adjusted);
         LogitBiasReader.read(fields, sampling);
-        readEnds(fields, sampling);
+        readStopConditions(fields, sampling);
         if (sampling.getExtended().getSerializedSize() == 0) {
             sampling.clearExtended();
         }
         return sampling.build();
     }
 
-    private static long seed(JsonFields fields, long drawnSeed) {
-        String name = fields.spelling(SEED);
+    private static long seed(JsonFields fields, long randomSeed) {
+        String name = fields.firstPresent(SEED);
         JsonNode seed = fields.get(name);
-        long asked =
+        long requested =
                 seed != null
                                 && seed.isBigInteger()
                                 && seed.bigIntegerValue().bitLength() <= Long.SIZE
-                        ? seed.bigIntegerValue().longValue() // drawn from 64 bits without a sign
-                        : fields.whole(name, Long.MIN_VALUE, Long.MAX_VALUE).orElse(ANY_SEED);
-        return asked == ANY_SEED || asked == LLAMA_SEED ? drawnSeed : asked;
+                        ? seed.bigIntegerValue().longValue() // an unsigned 64-bit seed
+                        : fields.integer(name, Long.MIN_VALUE, Long.MAX_VALUE).orElse(RANDOM_SEED);
+        return requested == RANDOM_SEED || requested == LLAMA_RANDOM_SEED ? randomSeed : requested;
     }
 
     private static long topK(JsonFields fields) {
-        return Math.max(0, fields.whole("top_k", -1, RequestRules.MAX_TOP_K).orElse(0));
+        return Math.max(0, fields.integer("top_k", -1, RequestRules.MAX_TOP_K).orElse(0));
     }
 
-    private static float nucleus(JsonFields fields, String name) {
+    private static float probabilityMass(JsonFields fields, String name) {
         float value = number(fields, name, 1);
         return value == 0 ? ALMOST_ZERO : value;
     }
 
-    static float number(JsonFields fields, String name, float absent) {
-        return (float) fields.number(name).orElse(absent);
+    static float number(JsonFields fields, String name, float defaultValue) {
+        return (float) fields.number(name).orElse(defaultValue);
     }
 
-    private static void readEnds(JsonFields fields, SamplingMessage.Builder sampling) {
-        long least = fields.whole(fields.spelling(MIN_TOKENS), 0, Integer.MAX_VALUE).orElse(0);
+    private static void readStopConditions(JsonFields fields, SamplingMessage.Builder sampling) {
+        long minTokens =
+                fields.integer(fields.firstPresent(MIN_TOKENS), 0, Integer.MAX_VALUE).orElse(0);
         sampling.setMinTokens(
-                fields.flag(fields.spelling(IGNORE_EOS))
+                fields.flag(fields.firstPresent(IGNORE_EOS))
                         ? Limits.MAX_POSITIONS
-                        : (int) Math.min(least, Limits.MAX_POSITIONS));
+                        : (int) Math.min(minTokens, Limits.MAX_POSITIONS));
         JsonNode tokens = fields.get(STOP_TOKENS);
         if (tokens == null) {
             return;

@@ -13,53 +13,54 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Makes of a JSON schema a grammar whose every sentence is a JSON text that validates. Objects hold
- * the properties that are declared, in their order, and no others; what a grammar cannot hold to is
- * refused by name, annotations are passed over.
+ * Converts a JSON schema into a GBNF grammar that generates only valid instances. Objects contain
+ * their declared properties, in order, and no others. Keywords that a grammar cannot enforce are
+ * rejected by name; annotations are ignored.
  */
 final class SchemaGrammar {
     private static final Set<String> TYPES =
             Set.of("object", "array", "string", "number", "integer", "boolean", "null");
 
-    private final JsonNode whole;
-    private final String top;
+    private final JsonNode rootSchema;
+    private final String rootPath;
     private final String prefix;
     private final Map<String, String> rules = new LinkedHashMap<>();
     private final Map<String, String> references = new LinkedHashMap<>();
     private int depth;
-    private final Set<String> unfolding = new LinkedHashSet<>();
+    private final Set<String> expandingRefs = new LinkedHashSet<>();
 
-    private SchemaGrammar(JsonNode whole, String top, String prefix) {
-        this.whole = whole;
-        this.top = top;
+    private SchemaGrammar(JsonNode rootSchema, String rootPath, String prefix) {
+        this.rootSchema = rootSchema;
+        this.rootPath = rootPath;
         this.prefix = prefix;
     }
 
     /** A grammar for any JSON object. */
     static String anyObject() {
-        SchemaGrammar made = new SchemaGrammar(Json.object(), "", "");
-        made.rules.put("root", made.use("object"));
-        return made.text();
+        SchemaGrammar builder = new SchemaGrammar(Json.object(), "", "");
+        builder.rules.put("root", builder.useShared("object"));
+        return builder.text();
     }
 
     /**
-     * A grammar for a schema.
+     * Returns the grammar for a schema.
      *
-     * @param at the schema's place in the request, for what is refused
-     * @throws InvalidRequestException naming the keyword that cannot be honoured
+     * @param path the schema's path in the request, for error messages
+     * @throws InvalidRequestException naming the keyword that cannot be enforced
      */
-    static String of(JsonNode schema, String at) {
-        return of(schema, at, "");
+    static String of(JsonNode schema, String path) {
+        return of(schema, path, "");
     }
 
-    /** The same with rules that can stand beside those of another schema's, by another prefix. */
-    static String of(JsonNode schema, String at, String prefix) {
-        SchemaGrammar made = new SchemaGrammar(schema, at, prefix);
-        made.rules.put("root", "");
-        made.rules.put("root", made.rule(schema, at));
-        String text = made.text();
+    /** Returns the grammar with prefixed rule names, so that it can be combined with others. */
+    static String of(JsonNode schema, String path, String prefix) {
+        SchemaGrammar builder = new SchemaGrammar(schema, path, prefix);
+        builder.rules.put("root", "");
+        builder.rules.put("root", builder.rule(schema, path));
+        String text = builder.text();
         if (text.length() > Limits.MAX_GRAMMAR_CHARS) {
-            throw new InvalidRequestException(at, at + " makes too large a grammar; ask for less.");
+            throw new InvalidRequestException(
+                    path, path + " makes too large a grammar; ask for less.");
         }
         return text;
     }
@@ -70,114 +71,114 @@ final class SchemaGrammar {
         return text.toString();
     }
 
-    /** Puts a shared rule in, and what it needs. */
-    private String use(String name) {
+    /** Includes a rule of {@link JsonRules} and its dependencies, and returns its name. */
+    private String useShared(String name) {
         String body = JsonRules.body(name);
         if (body != null && rules.putIfAbsent(name, body) == null) {
-            needs(body);
+            useReferencedRules(body);
         }
         return name;
     }
 
-    private void needs(String body) {
+    private void useReferencedRules(String body) {
         String bare = body.replaceAll("\"(\\\\.|[^\"\\\\])*\"|\\[(\\\\.|[^\\]\\\\])*\\]", " ");
-        for (String word : bare.split("[^a-z]+", -1)) {
-            use(word);
+        for (String name : bare.split("[^a-z]+", -1)) {
+            useShared(name);
         }
     }
 
-    private String add(String body, String at) {
+    private String addRule(String body, String path) {
         if (rules.size() >= GatewayLimits.MAX_SCHEMA_RULES) {
             throw new InvalidRequestException(
-                    top, at + ": the schema has too many parts; ask for less.");
+                    rootPath, path + ": the schema has too many parts; ask for less.");
         }
         String name = prefix + "r" + rules.size();
         rules.put(name, body);
         return name;
     }
 
-    /** The name of a rule for a schema. */
-    private String rule(JsonNode schema, String at) {
+    /** Builds the rule for a schema and returns its name. */
+    private String rule(JsonNode schema, String path) {
         if (depth >= GatewayLimits.MAX_SCHEMA_DEPTH) {
-            throw new InvalidRequestException(top, top + " nests too deep; ask for less.");
+            throw new InvalidRequestException(
+                    rootPath, rootPath + " nests too deep; ask for less.");
         }
         depth++;
-        String name = unfolded(schema, at);
+        String name = buildRule(schema, path);
         depth--;
         return name;
     }
 
-    private String unfolded(JsonNode schema, String at) {
+    private String buildRule(JsonNode schema, String path) {
         if (schema.isBoolean() && schema.booleanValue()) {
-            return use("value");
+            return useShared("value");
         }
         if (!(schema instanceof ObjectNode object)) {
-            throw new InvalidRequestException(at, at + " must be a schema, an object.");
+            throw new InvalidRequestException(path, path + " must be a schema, an object.");
         }
-        SchemaKeywords.check(object, at);
+        SchemaKeywords.check(object, path);
         JsonFields fields = new JsonFields(object);
         if (fields.has("$ref")) {
-            return reference(JsonFields.text(object.get("$ref"), at + ".$ref"), at);
+            return reference(JsonFields.text(object.get("$ref"), path + ".$ref"), path);
         }
         if (object.has("const") || fields.has("enum")) {
-            return add(choices(object, types(fields, at), at), at);
+            return addRule(enumLiterals(object, types(fields, path), path), path);
         }
-        // Of oneOf's schemas a value may follow only one; those that people write exclude each
-        // other.
-        for (String some : List.of("anyOf", "oneOf", "allOf")) {
-            if (fields.has(some)) {
-                return add(alternatives(object.get(some), some, at), at);
+        // oneOf is treated as anyOf: in practice its schemas are mutually exclusive.
+        for (String keyword : List.of("anyOf", "oneOf", "allOf")) {
+            if (fields.has(keyword)) {
+                return addRule(alternatives(object.get(keyword), keyword, path), path);
             }
         }
-        List<String> types = types(fields, at);
+        List<String> types = types(fields, path);
         if (types.isEmpty()) {
-            SchemaKeywords.requireUnbounded(object, at);
-            return use("value");
+            SchemaKeywords.requireNoConstraints(object, path);
+            return useShared("value");
         }
         List<String> bodies = new ArrayList<>();
-        types.forEach(type -> bodies.add(ofType(type, fields, at)));
-        return bodies.size() == 1 ? bodies.getFirst() : add(String.join(" | ", bodies), at);
+        types.forEach(type -> bodies.add(ofType(type, fields, path)));
+        return bodies.size() == 1 ? bodies.getFirst() : addRule(String.join(" | ", bodies), path);
     }
 
-    private String reference(String pointer, String at) {
+    private String reference(String pointer, String path) {
         String known = references.get(pointer);
         if (known != null) {
-            if (unfolding.contains(pointer)) {
+            if (expandingRefs.contains(pointer)) {
                 throw new InvalidRequestException(
-                        at + ".$ref", at + ".$ref goes round in a circle that holds nothing.");
+                        path + ".$ref", path + ".$ref goes round in a circle that holds nothing.");
             }
             return known;
         }
-        JsonNode target = target(pointer, at);
-        // The rule has its name before its body, so that a schema may hold itself.
-        String name = add("", at);
+        JsonNode target = resolve(pointer, path);
+        // Name the rule before building its body, so that schemas can be recursive.
+        String name = addRule("", path);
         references.put(pointer, name);
-        unfolding.add(pointer);
-        String body = rule(target, top + pointer.substring(1).replace('/', '.'));
-        unfolding.remove(pointer);
+        expandingRefs.add(pointer);
+        String body = rule(target, rootPath + pointer.substring(1).replace('/', '.'));
+        expandingRefs.remove(pointer);
         rules.put(name, body);
         return name;
     }
 
-    private JsonNode target(String pointer, String at) {
-        String place = at + ".$ref";
+    private JsonNode resolve(String pointer, String path) {
+        String fieldPath = path + ".$ref";
         if (!pointer.startsWith("#")) {
             throw new InvalidRequestException(
-                    place, place + " must point into the schema, such as #/$defs/a.");
+                    fieldPath, fieldPath + " must point into the schema, such as #/$defs/a.");
         }
-        JsonNode target = whole;
+        JsonNode target = rootSchema;
         for (String step : pointer.substring(1).split("/", -1)) {
             if (!step.isEmpty()) {
                 target = target.path(step.replace("~1", "/").replace("~0", "~"));
             }
         }
         if (target.isMissingNode()) {
-            throw new InvalidRequestException(place, place + " points to nothing.");
+            throw new InvalidRequestException(fieldPath, fieldPath + " points to nothing.");
         }
         return target;
     }
 
-    private static String choices(ObjectNode object, List<String> types, String at) {
+    private static String enumLiterals(ObjectNode object, List<String> types, String path) {
         List<JsonNode> values = new ArrayList<>();
         if (object.has("const")) {
             values.add(object.get("const"));
@@ -187,65 +188,68 @@ final class SchemaGrammar {
         List<String> literals = new ArrayList<>();
         for (JsonNode value : values) {
             if (types.isEmpty()
-                    || types.stream().anyMatch(type -> SchemaKeywords.is(value, type))) {
+                    || types.stream().anyMatch(type -> SchemaKeywords.hasType(value, type))) {
                 literals.add(JsonRules.literal(value));
             }
         }
         if (literals.isEmpty()) {
             throw new InvalidRequestException(
-                    at + ".enum", at + ".enum must list at least one value of the type.");
+                    path + ".enum", path + ".enum must list at least one value of the type.");
         }
         return String.join(" | ", literals);
     }
 
-    private String alternatives(JsonNode schemas, String word, String at) {
-        String place = at + "." + word;
+    private String alternatives(JsonNode schemas, String keyword, String path) {
+        String fieldPath = path + "." + keyword;
         if (!schemas.isArray() || schemas.isEmpty()) {
-            throw new InvalidRequestException(place, place + " must list at least one schema.");
-        }
-        if (word.equals("allOf") && schemas.size() > 1) {
             throw new InvalidRequestException(
-                    place, place + " with several schemas is not supported; write one.");
+                    fieldPath, fieldPath + " must list at least one schema.");
+        }
+        if (keyword.equals("allOf") && schemas.size() > 1) {
+            throw new InvalidRequestException(
+                    fieldPath, fieldPath + " with several schemas is not supported; write one.");
         }
         List<String> names = new ArrayList<>();
-        InvalidRequestException refused = null;
+        InvalidRequestException firstError = null;
         for (int i = 0; i < schemas.size(); i++) {
             if (!schemas.get(i).isContainer() && !schemas.get(i).isBoolean()) {
-                rule(schemas.get(i), place + "[" + i + "]"); // says what is wrong
+                rule(
+                        schemas.get(i),
+                        fieldPath + "[" + i + "]"); // throws the error for an invalid schema
             }
             try {
-                names.add(possible(schemas.get(i), place + "[" + i + "]"));
-            } catch (InvalidRequestException impossible) {
-                refused = refused == null ? impossible : refused;
+                names.add(ruleOrRollBack(schemas.get(i), fieldPath + "[" + i + "]"));
+            } catch (InvalidRequestException unsupported) {
+                firstError = firstError == null ? unsupported : firstError;
             }
         }
-        if (names.isEmpty() && refused != null) {
-            throw refused;
+        if (names.isEmpty() && firstError != null) {
+            throw firstError;
         }
         return String.join(" | ", names);
     }
 
-    /** A rule for one of several schemas; nothing is left of it where it cannot be had. */
-    private String possible(JsonNode schema, String at) {
+    /** Builds the rule for one alternative, and undoes all changes if it is unsupported. */
+    private String ruleOrRollBack(JsonNode schema, String path) {
         Map<String, String> rulesBefore = new LinkedHashMap<>(rules);
         Map<String, String> referencesBefore = new LinkedHashMap<>(references);
-        Set<String> unfoldingBefore = new LinkedHashSet<>(unfolding);
+        Set<String> expandingBefore = new LinkedHashSet<>(expandingRefs);
         int depthBefore = depth;
         try {
-            return rule(schema, at);
-        } catch (InvalidRequestException impossible) {
+            return rule(schema, path);
+        } catch (InvalidRequestException unsupported) {
             rules.clear();
             rules.putAll(rulesBefore);
             references.clear();
             references.putAll(referencesBefore);
-            unfolding.clear();
-            unfolding.addAll(unfoldingBefore);
+            expandingRefs.clear();
+            expandingRefs.addAll(expandingBefore);
             depth = depthBefore;
-            throw impossible;
+            throw unsupported;
         }
     }
 
-    private static List<String> types(JsonFields fields, String at) {
+    private static List<String> types(JsonFields fields, String path) {
         JsonNode node = fields.get("type");
         List<String> types = new ArrayList<>();
         if (node == null) {
@@ -257,225 +261,254 @@ final class SchemaGrammar {
             return types;
         }
         if (node.isArray()) {
-            node.forEach(one -> types.add(one.isString() ? one.stringValue() : ""));
+            node.forEach(item -> types.add(item.isString() ? item.stringValue() : ""));
         } else {
             types.add(node.isString() ? node.stringValue() : "");
         }
         if (types.isEmpty() || !TYPES.containsAll(types)) {
-            throw new InvalidRequestException(at + ".type", at + ".type must name JSON types.");
+            throw new InvalidRequestException(path + ".type", path + ".type must name JSON types.");
         }
         return types;
     }
 
-    private String ofType(String type, JsonFields fields, String at) {
+    private String ofType(String type, JsonFields fields, String path) {
         return switch (type) {
-            case "object" -> object(SchemaKeywords.map(fields, at), at);
-            case "array" -> array(fields, at);
-            case "string" -> string(fields, at);
-            case "integer" -> integer(fields, at);
+            case "object" -> object(SchemaKeywords.normalizeMap(fields, path), path);
+            case "array" -> array(fields, path);
+            case "string" -> string(fields, path);
+            case "integer" -> integer(fields, path);
             case "number" -> {
-                NumberRange range = NumberRange.of(fields, at);
-                yield range == null ? use(type) : add(range.grammar(), at);
+                NumberRange range = NumberRange.of(fields, path);
+                yield range == null ? useShared(type) : addRule(range.grammar(), path);
             }
-            default -> use(type);
+            default -> useShared(type);
         };
     }
 
-    private String object(JsonFields fields, String at) {
-        JsonNode more = fields.get("additionalProperties");
-        if (more != null && !more.isBoolean() && !more.isObject()) {
+    private String object(JsonFields fields, String path) {
+        JsonNode additional = fields.get("additionalProperties");
+        if (additional != null && !additional.isBoolean() && !additional.isObject()) {
             throw new InvalidRequestException(
-                    at + ".additionalProperties",
-                    at + ".additionalProperties must be true, false or a schema.");
+                    path + ".additionalProperties",
+                    path + ".additionalProperties must be true, false or a schema.");
         }
-        ObjectNode properties = declared(fields, more, at);
-        Set<String> required = required(fields.get("required"), properties, at);
+        ObjectNode properties = declaredProperties(fields, additional, path);
+        Set<String> required = required(fields.get("required"), properties, path);
         if (properties.isEmpty()) {
-            if (more != null && more.isBoolean() && !more.booleanValue()) {
-                return add("\"{}\"", at);
+            if (additional != null && additional.isBoolean() && !additional.booleanValue()) {
+                return addRule("\"{}\"", path);
             }
             String value =
-                    more == null || more.isBoolean()
-                            ? use("value")
-                            : held(more, at + ".additionalProperties");
-            return add("\"{\" (" + pairs(key(fields, at), value) + ")? \"}\"", at);
+                    additional == null || additional.isBoolean()
+                            ? useShared("value")
+                            : nestedRule(additional, path + ".additionalProperties");
+            return addRule("\"{\" (" + pairs(keyRule(fields, path), value) + ")? \"}\"", path);
         }
         String rest = "";
         String first = "";
         for (Map.Entry<String, JsonNode> property :
                 new ArrayList<>(properties.properties()).reversed()) {
-            String place = at + ".properties." + property.getKey();
+            String fieldPath = path + ".properties." + property.getKey();
             String pair =
-                    JsonRules.literal(Json.text(property.getKey()))
+                    JsonRules.literal(Json.stringNode(property.getKey()))
                             + " "
-                            + use("colon")
+                            + useShared("colon")
                             + " "
-                            + held(property.getValue(), place);
-            boolean must = required.contains(property.getKey());
-            first = must ? pair + " " + rest : pair + " " + rest + " | " + emptyOr(first);
-            first = add(first, place);
-            String behind = use("comma") + " " + pair;
-            rest = add((must ? behind : "(" + behind + ")?") + " " + rest, place);
+                            + nestedRule(property.getValue(), fieldPath);
+            boolean isRequired = required.contains(property.getKey());
+            first = isRequired ? pair + " " + rest : pair + " " + rest + " | " + emptyOr(first);
+            first = addRule(first, fieldPath);
+            String commaPair = useShared("comma") + " " + pair;
+            rest =
+                    addRule(
+                            (isRequired ? commaPair : "(" + commaPair + ")?") + " " + rest,
+                            fieldPath);
         }
-        return add("\"{\" " + first + " \"}\"", at);
+        return addRule("\"{\" " + first + " \"}\"", path);
     }
 
-    /** The properties that have names: a record's keys may be listed apart from their values. */
-    private ObjectNode declared(JsonFields fields, @Nullable JsonNode more, String at) {
+    /**
+     * Returns the named properties, including map keys listed in {@code propertyNames} or {@code
+     * required}.
+     */
+    private ObjectNode declaredProperties(
+            JsonFields fields, @Nullable JsonNode additional, String path) {
         ObjectNode declared = Json.object();
-        JsonFields properties = fields.inner("properties");
+        JsonFields properties = fields.nested("properties");
         if (properties != null) {
             declared.setAll(properties.object());
         }
-        if (more != null && more.isObject()) {
-            JsonFields names = names(fields, at);
+        if (additional != null && additional.isObject()) {
+            JsonFields names = propertyNamesSchema(fields, path);
             for (JsonNode list :
                     Arrays.asList(
                             names == null ? null : names.get("enum"), fields.get("required"))) {
                 for (JsonNode name : list == null ? List.<JsonNode>of() : list.values()) {
-                    declared.putIfAbsent(JsonFields.text(name, at + ".propertyNames"), more);
+                    declared.putIfAbsent(
+                            JsonFields.text(name, path + ".propertyNames"), additional);
                 }
             }
         }
         return declared;
     }
 
-    private @Nullable JsonFields names(JsonFields fields, String at) {
-        JsonFields names = fields.inner("propertyNames");
+    private @Nullable JsonFields propertyNamesSchema(JsonFields fields, String path) {
+        JsonFields names = fields.nested("propertyNames");
         return names != null
                         && names.has("$ref")
-                        && target(names.text("$ref", ""), at) instanceof ObjectNode described
-                ? new JsonFields(described)
+                        && resolve(names.text("$ref", ""), path) instanceof ObjectNode resolved
+                ? new JsonFields(resolved)
                 : names;
     }
 
-    /** The names of other properties. */
-    private String key(JsonFields fields, String at) {
-        JsonFields names = names(fields, at);
+    /** Returns the rule for the names of additional properties. */
+    private String keyRule(JsonFields fields, String path) {
+        JsonFields names = propertyNamesSchema(fields, path);
         if (names == null) {
-            return use("string");
+            return useShared("string");
         }
-        String place = at + ".propertyNames";
-        SchemaKeywords.check(names.object(), place);
+        String fieldPath = path + ".propertyNames";
+        SchemaKeywords.check(names.object(), fieldPath);
         if (!names.text("type", "string").equals("string")) {
-            throw new InvalidRequestException(place, place + " must allow strings.");
+            throw new InvalidRequestException(fieldPath, fieldPath + " must allow strings.");
         }
-        return string(names, place);
+        return string(names, fieldPath);
     }
 
-    /** What stands inside brackets may hold what is being unfolded. */
-    private String held(JsonNode schema, String at) {
-        Set<String> outside = new LinkedHashSet<>(unfolding);
-        unfolding.clear();
-        String name = rule(schema, at);
-        unfolding.addAll(outside);
+    /**
+     * Builds the rule for an object member or array item, where recursive references are allowed.
+     */
+    private String nestedRule(JsonNode schema, String path) {
+        Set<String> outside = new LinkedHashSet<>(expandingRefs);
+        expandingRefs.clear();
+        String name = rule(schema, path);
+        expandingRefs.addAll(outside);
         return name;
     }
 
     private String pairs(String key, String value) {
-        String pair = key + " " + use("colon") + " " + value;
-        return pair + " (" + use("comma") + " " + pair + ")*";
+        String pair = key + " " + useShared("colon") + " " + value;
+        return pair + " (" + useShared("comma") + " " + pair + ")*";
     }
 
     private static Set<String> required(
-            @Nullable JsonNode names, ObjectNode properties, String at) {
+            @Nullable JsonNode names, ObjectNode properties, String path) {
         Set<String> required = new LinkedHashSet<>();
-        String place = at + ".required";
+        String fieldPath = path + ".required";
         if (names != null && !names.isArray()) {
-            throw new InvalidRequestException(place, place + " must be an array of names.");
+            throw new InvalidRequestException(fieldPath, fieldPath + " must be an array of names.");
         }
         for (JsonNode name : names == null ? List.<JsonNode>of() : names.values()) {
-            String text = JsonFields.text(name, place);
+            String text = JsonFields.text(name, fieldPath);
             if (!properties.has(text)) {
                 throw new InvalidRequestException(
-                        place, place + " names what properties does not declare.");
+                        fieldPath, fieldPath + " names what properties does not declare.");
             }
             required.add(text);
         }
         return required;
     }
 
-    private String array(JsonFields fields, String at) {
+    private String array(JsonFields fields, String path) {
         JsonNode items = fields.get("items");
-        int least = count(fields, "minItems", 0, at);
-        int most = count(fields, "maxItems", -1, at);
+        int min = count(fields, "minItems", 0, path);
+        int max = count(fields, "maxItems", -1, path);
         if (fields.has("prefixItems")) {
-            return tuple(fields.get("prefixItems"), items, least, most, at);
+            return tuple(fields.get("prefixItems"), items, min, max, path);
         }
-        if (items != null && items.isArray()) { // as schemas had it before 2020
-            return tuple(items, fields.get("additionalItems"), least, most, at);
+        if (items != null && items.isArray()) { // the tuple syntax before JSON Schema 2020-12
+            return tuple(items, fields.get("additionalItems"), min, max, path);
         }
-        String item = items == null ? use("value") : held(items, at + ".items");
-        if (most == 0) {
-            return add("\"[]\"", at);
+        String item = items == null ? useShared("value") : nestedRule(items, path + ".items");
+        if (max == 0) {
+            return addRule("\"[]\"", path);
         }
-        requireOrder(least, most, at, "Items");
-        String more = use("comma") + " " + item;
-        String times = "{" + Math.max(0, least - 1) + "," + (most < 0 ? "" : most - 1) + "}";
-        String body = item + " (" + more + ")" + times;
-        return add("\"[\" " + (least == 0 ? "(" + body + ")?" : body) + " \"]\"", at);
+        requireOrder(min, max, path, "Items");
+        String nextItem = useShared("comma") + " " + item;
+        String times = "{" + Math.max(0, min - 1) + "," + (max < 0 ? "" : max - 1) + "}";
+        String body = item + " (" + nextItem + ")" + times;
+        return addRule("\"[\" " + (min == 0 ? "(" + body + ")?" : body) + " \"]\"", path);
     }
 
-    /** An array whose first items have schemas of their own; it gets no more than it must have. */
+    /**
+     * Builds a tuple; items beyond the prefix are generated only as far as {@code minItems}
+     * requires.
+     */
     private String tuple(
-            @Nullable JsonNode firsts, @Nullable JsonNode others, int least, int most, String at) {
-        String place = at + ".prefixItems";
-        if (firsts == null || !firsts.isArray() || firsts.isEmpty()) {
-            throw new InvalidRequestException(place, place + " must list at least one schema.");
-        }
-        requireOrder(least, most, at, "Items");
-        int size = Math.max(least, most < 0 ? firsts.size() : Math.min(most, firsts.size()));
-        boolean closed = others != null && others.isBoolean() && !others.booleanValue();
-        if (size > firsts.size() && closed) {
+            @Nullable JsonNode prefixItems,
+            @Nullable JsonNode additionalItems,
+            int min,
+            int max,
+            String path) {
+        String fieldPath = path + ".prefixItems";
+        if (prefixItems == null || !prefixItems.isArray() || prefixItems.isEmpty()) {
             throw new InvalidRequestException(
-                    at + ".minItems", at + ".minItems is above what may stand.");
+                    fieldPath, fieldPath + " must list at least one schema.");
+        }
+        requireOrder(min, max, path, "Items");
+        int size = Math.max(min, max < 0 ? prefixItems.size() : Math.min(max, prefixItems.size()));
+        boolean closed =
+                additionalItems != null
+                        && additionalItems.isBoolean()
+                        && !additionalItems.booleanValue();
+        if (size > prefixItems.size() && closed) {
+            throw new InvalidRequestException(
+                    path + ".minItems", path + ".minItems is above what may stand.");
         }
         List<String> items = new ArrayList<>();
-        for (int i = 0; i < Math.min(size, firsts.size()); i++) {
-            items.add(held(firsts.get(i), place + "[" + i + "]"));
+        for (int i = 0; i < Math.min(size, prefixItems.size()); i++) {
+            items.add(nestedRule(prefixItems.get(i), fieldPath + "[" + i + "]"));
         }
         String rest =
-                size <= firsts.size()
+                size <= prefixItems.size()
                         ? ""
-                        : others == null ? use("value") : held(others, at + ".items");
-        for (int i = firsts.size(); i < size; i++) {
+                        : additionalItems == null
+                                ? useShared("value")
+                                : nestedRule(additionalItems, path + ".items");
+        for (int i = prefixItems.size(); i < size; i++) {
             items.add(rest);
         }
-        return add("\"[\" " + String.join(" " + use("comma") + " ", items) + " \"]\"", at);
+        return addRule(
+                "\"[\" " + String.join(" " + useShared("comma") + " ", items) + " \"]\"", path);
     }
 
-    private String string(JsonFields fields, String at) {
-        int least = count(fields, "minLength", 0, at);
-        int most =
-                (int) fields.whole("maxLength", at + ".maxLength", 0, Integer.MAX_VALUE).orElse(-1);
-        String form = StringFormats.grammar(fields, least, most, at);
-        if (form != null) {
-            needs(form);
-            return add("\"\\\"\" " + form + " \"\\\"\"", at);
+    private String string(JsonFields fields, String path) {
+        int min = count(fields, "minLength", 0, path);
+        int max =
+                (int)
+                        fields.integer("maxLength", path + ".maxLength", 0, Integer.MAX_VALUE)
+                                .orElse(-1);
+        String formatGrammar = StringFormats.grammar(fields, min, max, path);
+        if (formatGrammar != null) {
+            useReferencedRules(formatGrammar);
+            return addRule("\"\\\"\" " + formatGrammar + " \"\\\"\"", path);
         }
-        if (least == 0 && most < 0) {
-            return use("string");
+        if (min == 0 && max < 0) {
+            return useShared("string");
         }
-        requireOrder(least, most, at, "Length");
-        return add(
-                "\"\\\"\" " + StringFormats.ofLength(use("char"), least, most) + " \"\\\"\"", at);
+        requireOrder(min, max, path, "Length");
+        return addRule(
+                "\"\\\"\" " + StringFormats.repeat(useShared("char"), min, max) + " \"\\\"\"",
+                path);
     }
 
-    private static void requireOrder(int least, int most, String at, String what) {
-        if (most >= 0 && least > most) {
+    private static void requireOrder(int min, int max, String path, String suffix) {
+        if (max >= 0 && min > max) {
             throw new InvalidRequestException(
-                    at + ".min" + what, "%s.min%s is above max%s.".formatted(at, what, what));
+                    path + ".min" + suffix,
+                    "%s.min%s is above max%s.".formatted(path, suffix, suffix));
         }
     }
 
-    private static int count(JsonFields fields, String word, int absent, String at) {
+    private static int count(JsonFields fields, String keyword, int defaultValue, String path) {
         return (int)
-                fields.whole(word, at + "." + word, 0, Limits.MAX_GRAMMAR_REPEATS).orElse(absent);
+                fields.integer(keyword, path + "." + keyword, 0, Limits.MAX_GRAMMAR_REPEATS)
+                        .orElse(defaultValue);
     }
 
-    private String integer(JsonFields fields, String at) {
-        IntegerRange range = IntegerRange.of(fields, at);
-        return range == null ? use("integer") : add(range.grammar(), at);
+    private String integer(JsonFields fields, String path) {
+        IntegerRange range = IntegerRange.of(fields, path);
+        return range == null ? useShared("integer") : addRule(range.grammar(), path);
     }
 
     private static String emptyOr(String rule) {

@@ -6,9 +6,9 @@ import java.util.Set;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Which keywords of JSON schemas a grammar can hold to, and which may stand together. */
+/** Checks which JSON Schema keywords a grammar can enforce, and which may be combined. */
 final class SchemaKeywords {
-    /** Constraints that no grammar of ours expresses. */
+    /** Constraints that the generated grammars cannot express. */
     private static final List<String> UNSUPPORTED =
             List.of(
                     "multipleOf",
@@ -31,7 +31,7 @@ final class SchemaKeywords {
                     "contentMediaType",
                     "$dynamicRef");
 
-    /** Constraints that are honoured where they stand without one of {@link #ALONE}. */
+    /** Constraints that are enforced unless combined with a keyword of {@link #STANDALONE}. */
     private static final Set<String> CONSTRAINTS =
             Set.of(
                     "properties",
@@ -52,78 +52,80 @@ final class SchemaKeywords {
                     "exclusiveMinimum",
                     "exclusiveMaximum");
 
-    private static final List<String> ALONE =
+    private static final List<String> STANDALONE =
             List.of("$ref", "const", "enum", "anyOf", "oneOf", "allOf");
 
     private SchemaKeywords() {}
 
     /**
-     * Refuses a schema's first keyword that cannot be honoured.
+     * Rejects unsupported keywords and combinations.
      *
-     * @throws InvalidRequestException naming it
+     * @throws InvalidRequestException naming the first one
      */
-    static void check(ObjectNode schema, String at) {
-        for (String word : UNSUPPORTED) {
-            if (schema.has(word)) {
+    static void check(ObjectNode schema, String path) {
+        for (String keyword : UNSUPPORTED) {
+            if (schema.has(keyword)) {
                 throw new InvalidRequestException(
-                        at + "." + word, "%s.%s is not supported.".formatted(at, word));
+                        path + "." + keyword, "%s.%s is not supported.".formatted(path, keyword));
             }
         }
-        int alone = 0;
-        for (String word : ALONE) {
-            alone += schema.has(word) ? 1 : 0;
+        int standaloneCount = 0;
+        for (String keyword : STANDALONE) {
+            standaloneCount += schema.has(keyword) ? 1 : 0;
         }
-        boolean crowded =
-                alone > 0 && schema.propertyNames().stream().anyMatch(CONSTRAINTS::contains);
-        if (alone > 1 || crowded) {
+        boolean mixedWithConstraints =
+                standaloneCount > 0
+                        && schema.propertyNames().stream().anyMatch(CONSTRAINTS::contains);
+        if (standaloneCount > 1 || mixedWithConstraints) {
             throw new InvalidRequestException(
-                    at,
-                    at
+                    path,
+                    path
                             + " holds $ref, const, enum, anyOf, oneOf or allOf beside other constraints; that is"
                             + " not supported.");
         }
     }
 
     /**
-     * An object's schema, where a map's keys are described as Zod does it; Pydantic writes {@code
-     * patternProperties}.
+     * Rewrites a map schema from Pydantic's {@code patternProperties} to Zod's {@code
+     * propertyNames}.
      *
-     * @throws InvalidRequestException if that describes more than the keys of a map
+     * @throws InvalidRequestException if the schema describes more than a map with one key pattern
      */
-    static JsonFields map(JsonFields fields, String at) {
+    static JsonFields normalizeMap(JsonFields fields, String path) {
         JsonNode patterns = fields.get("patternProperties");
         if (patterns == null) {
             return fields;
         }
         if (!patterns.isObject() || patterns.size() != 1 || fields.has("properties")) {
             throw new InvalidRequestException(
-                    at + ".patternProperties",
-                    at + ".patternProperties must hold one pattern, and no properties beside it.");
+                    path + ".patternProperties",
+                    path
+                            + ".patternProperties must hold one pattern, and no properties beside it.");
         }
-        Map.Entry<String, JsonNode> only = patterns.properties().iterator().next();
+        Map.Entry<String, JsonNode> entry = patterns.properties().iterator().next();
         ObjectNode map = Json.object();
         map.setAll(fields.object());
-        map.putObject("propertyNames").put("pattern", only.getKey());
-        map.set("additionalProperties", only.getValue());
+        map.putObject("propertyNames").put("pattern", entry.getKey());
+        map.set("additionalProperties", entry.getValue());
         return new JsonFields(map);
     }
 
     /**
-     * Refuses constraints that stand without a type.
+     * Rejects constraints in a schema that has no type.
      *
-     * @throws InvalidRequestException naming the first
+     * @throws InvalidRequestException naming the first one
      */
-    static void requireUnbounded(ObjectNode schema, String at) {
-        for (String word : schema.propertyNames()) {
-            if (CONSTRAINTS.contains(word)) {
+    static void requireNoConstraints(ObjectNode schema, String path) {
+        for (String keyword : schema.propertyNames()) {
+            if (CONSTRAINTS.contains(keyword)) {
                 throw new InvalidRequestException(
-                        at + "." + word, "%s.%s needs a type beside it.".formatted(at, word));
+                        path + "." + keyword,
+                        "%s.%s needs a type beside it.".formatted(path, keyword));
             }
         }
     }
 
-    /** Whether a value is of a JSON type. */
-    static boolean is(JsonNode value, String type) {
+    static boolean hasType(JsonNode value, String type) {
         return switch (type) {
             case "object" -> value.isObject();
             case "array" -> value.isArray();

@@ -8,22 +8,22 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * A JSON schema without what {@link SchemaGrammar} cannot hold to. One odd word in it, such as the
- * {@code uniqueItems} that Pydantic writes of a set, then costs no more than that word. One of
- * these does for all schemas of a request.
+ * Removes from a JSON schema the keywords that {@link SchemaGrammar} cannot enforce. An unsupported
+ * keyword, such as the {@code uniqueItems} that Pydantic emits for a set, then loses only that
+ * constraint. Use one instance for all schemas of a request.
  */
 final class SchemaRelaxer {
-    /** Each says all there is to say of a value. */
-    private static final List<String> ALONE = List.of("const", "enum", "$ref");
+    /** Keywords that fully describe a value by themselves. */
+    private static final List<String> STANDALONE_KEYWORDS = List.of("const", "enum", "$ref");
 
     private static final List<String> DEFINITIONS = List.of("$defs", "definitions");
     private static final List<String> ALTERNATIVES = List.of("anyOf", "oneOf", "allOf");
 
-    /** What is said of the parts of a value. */
-    private static final List<String> PARTS =
+    /** Keywords that describe the members of a value. */
+    private static final List<String> SUBSCHEMA_KEYWORDS =
             List.of("properties", "items", "prefixItems", "additionalProperties", "propertyNames");
 
-    private static final List<String> BOUNDS =
+    private static final List<String> CONSTRAINT_KEYWORDS =
             List.of(
                     "minItems",
                     "maxItems",
@@ -36,111 +36,113 @@ final class SchemaRelaxer {
                     "exclusiveMinimum",
                     "exclusiveMaximum");
 
-    private static final JsonNode OBJECT = Json.text("object");
+    private static final JsonNode OBJECT = Json.stringNode("object");
 
-    /** Bounds that may still be tried: what comes behind that many is left out. */
-    private int trials = GatewayLimits.MAX_SCHEMA_RULES;
+    /** How many more constraints may be tested; any beyond that are dropped. */
+    private int trialsLeft = GatewayLimits.MAX_SCHEMA_RULES;
 
-    /** A grammar for what is left of a schema; empty if that is nothing. */
-    String grammar(ObjectNode schema, String at) {
-        ObjectNode loose = of(schema, null);
+    /** Returns the grammar of the relaxed schema; empty if nothing enforceable remains. */
+    String grammar(ObjectNode schema, String path) {
+        ObjectNode relaxed = relax(schema, null);
         try {
-            return loose.isEmpty() ? "" : SchemaGrammar.of(loose, at);
-        } catch (InvalidRequestException impossible) {
+            return relaxed.isEmpty() ? "" : SchemaGrammar.of(relaxed, path);
+        } catch (InvalidRequestException unsupported) {
             return "";
         }
     }
 
-    /** The schema of a function's arguments, which are an object. */
-    ObjectNode ofArguments(ObjectNode schema) {
-        return of(schema, OBJECT);
+    /** Relaxes the schema of a tool's arguments, which must be an object. */
+    ObjectNode relaxArguments(ObjectNode schema) {
+        return relax(schema, OBJECT);
     }
 
     /**
-     * What a grammar can hold to of a schema.
+     * Returns the enforceable part of a schema.
      *
-     * @param type of the value, if the schema has none
+     * @param type the value's type if the schema has none
      */
-    private ObjectNode of(ObjectNode schema, @Nullable JsonNode type) {
-        ObjectNode loose = Json.object();
-        DEFINITIONS.forEach(word -> copy(word, schema, loose));
-        for (String word : ALONE) {
-            if (schema.has(word)) {
-                loose.set(word, schema.get(word));
-                return loose;
+    private ObjectNode relax(ObjectNode schema, @Nullable JsonNode type) {
+        ObjectNode relaxed = Json.object();
+        DEFINITIONS.forEach(keyword -> copy(keyword, schema, relaxed));
+        for (String keyword : STANDALONE_KEYWORDS) {
+            if (schema.has(keyword)) {
+                relaxed.set(keyword, schema.get(keyword));
+                return relaxed;
             }
         }
-        boolean map = schema.has("additionalProperties") || schema.has("propertyNames");
-        JsonNode told = schema.has("type") ? schema.get("type") : map ? OBJECT : type;
-        if (PARTS.stream().noneMatch(schema::has)) {
-            for (String word : ALTERNATIVES) {
-                if (schema.path(word).isArray()
-                        && (!word.equals("allOf") || schema.get(word).size() == 1)) {
-                    loose.set(word, each(schema.get(word), told));
-                    return loose;
+        boolean isMap = schema.has("additionalProperties") || schema.has("propertyNames");
+        JsonNode effectiveType = schema.has("type") ? schema.get("type") : isMap ? OBJECT : type;
+        if (SUBSCHEMA_KEYWORDS.stream().noneMatch(schema::has)) {
+            for (String keyword : ALTERNATIVES) {
+                if (schema.path(keyword).isArray()
+                        && (!keyword.equals("allOf") || schema.get(keyword).size() == 1)) {
+                    relaxed.set(keyword, relaxEach(schema.get(keyword), effectiveType));
+                    return relaxed;
                 }
             }
         }
-        bound(schema, told, loose);
-        PARTS.forEach(word -> copy(word, schema, loose));
+        addConstraints(schema, effectiveType, relaxed);
+        SUBSCHEMA_KEYWORDS.forEach(keyword -> copy(keyword, schema, relaxed));
         ArrayNode required = Json.array();
         for (JsonNode name : schema.path("required")) {
             if (schema.path("properties").has(name.asString(""))
-                    || loose.path("additionalProperties").isObject()) {
+                    || relaxed.path("additionalProperties").isObject()) {
                 required.add(name);
             }
         }
         if (!required.isEmpty()) {
-            loose.set("required", required);
+            relaxed.set("required", required);
         }
-        return loose;
+        return relaxed;
     }
 
-    /** Puts in what bounds a value, word for word as far as that is possible. */
-    private void bound(ObjectNode schema, @Nullable JsonNode type, ObjectNode loose) {
-        ObjectNode bounded = Json.object();
+    /** Adds each constraint keyword that a grammar can enforce. */
+    private void addConstraints(ObjectNode schema, @Nullable JsonNode type, ObjectNode relaxed) {
+        ObjectNode constraints = Json.object();
         if (type != null) {
-            bounded.set("type", type);
+            constraints.set("type", type);
         }
-        for (String word : BOUNDS) {
-            if (schema.has(word) && trials-- > 0) {
-                bounded.set(word, schema.get(word));
+        for (String keyword : CONSTRAINT_KEYWORDS) {
+            if (schema.has(keyword) && trialsLeft-- > 0) {
+                constraints.set(keyword, schema.get(keyword));
                 try {
-                    SchemaGrammar.of(bounded, "");
-                } catch (InvalidRequestException impossible) {
-                    bounded.remove(word);
+                    SchemaGrammar.of(constraints, "");
+                } catch (InvalidRequestException unsupported) {
+                    constraints.remove(keyword);
                 }
             }
         }
-        loose.setAll(bounded);
+        relaxed.setAll(constraints);
     }
 
-    /** Copies a word that holds schemas: one, a list of them, or some by their names. */
-    private void copy(String word, ObjectNode from, ObjectNode to) {
-        JsonNode value = from.get(word);
+    /**
+     * Relaxes and copies a keyword whose value is a schema, a list of schemas or a map of schemas.
+     */
+    private void copy(String keyword, ObjectNode from, ObjectNode to) {
+        JsonNode value = from.get(keyword);
         if (value instanceof ObjectNode object) {
-            boolean named = word.equals("properties") || DEFINITIONS.contains(word);
-            to.set(word, named ? byName(object) : of(object, null));
+            boolean isKeyed = keyword.equals("properties") || DEFINITIONS.contains(keyword);
+            to.set(keyword, isKeyed ? relaxValues(object) : relax(object, null));
         } else if (value != null) {
-            to.set(word, value.isArray() ? each(value, null) : value);
+            to.set(keyword, value.isArray() ? relaxEach(value, null) : value);
         }
     }
 
-    private ObjectNode byName(ObjectNode schemas) {
-        ObjectNode loose = Json.object();
-        for (Map.Entry<String, JsonNode> one : schemas.properties()) {
-            loose.set(one.getKey(), any(one.getValue(), null));
+    private ObjectNode relaxValues(ObjectNode schemas) {
+        ObjectNode relaxed = Json.object();
+        for (Map.Entry<String, JsonNode> item : schemas.properties()) {
+            relaxed.set(item.getKey(), relaxNode(item.getValue(), null));
         }
-        return loose;
+        return relaxed;
     }
 
-    private ArrayNode each(JsonNode schemas, @Nullable JsonNode type) {
-        ArrayNode loose = Json.array();
-        schemas.forEach(one -> loose.add(any(one, type)));
-        return loose;
+    private ArrayNode relaxEach(JsonNode schemas, @Nullable JsonNode type) {
+        ArrayNode relaxed = Json.array();
+        schemas.forEach(item -> relaxed.add(relaxNode(item, type)));
+        return relaxed;
     }
 
-    private JsonNode any(JsonNode schema, @Nullable JsonNode type) {
-        return schema instanceof ObjectNode object ? of(object, type) : schema;
+    private JsonNode relaxNode(JsonNode schema, @Nullable JsonNode type) {
+        return schema instanceof ObjectNode object ? relax(object, type) : schema;
     }
 }

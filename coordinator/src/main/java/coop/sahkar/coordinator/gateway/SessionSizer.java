@@ -38,7 +38,7 @@ final class SessionSizer {
     /** Positions for prompt and completion, estimated without asking a head. */
     int estimate(GenerateRequest request) {
         int template = request.hasChat() ? templateTokens.getOrDefault(request.getModel(), 0) : 0;
-        return RequestRules.positionsBound(request) + template;
+        return RequestRules.positionsToReserve(request) + template;
     }
 
     /** True if a head's first event shows that the reservation cuts the prompt or completion. */

@@ -13,69 +13,69 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * How a request begins, by which others of its account that begin alike are known. What an agent
- * says first in every chat is computed once: workers let sessions whose tickets bear the same mark
- * begin with one another's positions.
+ * Identifies the start of a request, to match requests of the same account that start alike. An
+ * agent's system prompt is then computed once, because workers share cached positions between
+ * sessions whose tickets have the same cache scope.
  *
- * @param mark what tickets say of whom the session is for. A keyed hash of account and first words;
- *     of a short request, or a caller without a key, whose address may be a whole office's, nothing
- *     but a random word. So a worker learns neither who that is nor what else is theirs
- * @param hashes keyed hashes of beginnings, the longest first; empty where none is shared
+ * @param cacheScope the owner tag for tickets: a keyed hash of the account and the first bytes. It
+ *     is random for a short request, or for a caller without an API key, whose address a whole
+ *     office may share. Workers learn neither the account nor its unrelated requests
+ * @param hashes keyed hashes of prefixes, longest first; empty if nothing is shared
  */
-record SharedPrefix(String mark, List<ByteBuffer> hashes) {
-    /** Requests that have so many bytes in common may share what is computed of them. */
+record SharedPrefix(String cacheScope, List<ByteBuffer> hashes) {
+    /** Requests with this many leading bytes in common may share cached positions. */
     static final int SHORT_BYTES = 128;
 
-    /** With so many in common, a request is worth being led where these are computed already. */
+    /** With this many in common, it is worth routing a request to the workers that cache them. */
     static final int LONG_BYTES = 1024;
 
-    private static final int MARK_BYTES = 16;
+    private static final int SCOPE_BYTES = 16;
 
     SharedPrefix {
         hashes = List.copyOf(hashes);
     }
 
     static SharedPrefix of(HmacSecret key, Caller caller, GenerateRequest request) {
-        byte[] said = said(request).getBytes(StandardCharsets.UTF_8);
-        if (!caller.keyed() || said.length < SHORT_BYTES) {
+        byte[] text = leadingText(request).getBytes(StandardCharsets.UTF_8);
+        if (!caller.authenticated() || text.length < SHORT_BYTES) {
             return new SharedPrefix(UUID.randomUUID().toString(), List.of());
         }
         HashChain chain = new HashChain(key);
-        chain.sayWhole("opening");
-        chain.sayWhole(caller.account());
-        chain.sayWhole(request.getModel());
-        chain.say(said, 0, SHORT_BYTES);
-        List<ByteBuffer> hashes = new ArrayList<>(List.of(chain.link()));
-        String mark = HexFormat.of().formatHex(hashes.getFirst().array(), 0, MARK_BYTES);
-        if (said.length >= LONG_BYTES) {
-            chain.say(said, SHORT_BYTES, LONG_BYTES - SHORT_BYTES);
-            hashes.addFirst(chain.link());
+        chain.updateWithLength("opening");
+        chain.updateWithLength(caller.account());
+        chain.updateWithLength(request.getModel());
+        chain.update(text, 0, SHORT_BYTES);
+        List<ByteBuffer> hashes = new ArrayList<>(List.of(chain.nextHash()));
+        String cacheScope = HexFormat.of().formatHex(hashes.getFirst().array(), 0, SCOPE_BYTES);
+        if (text.length >= LONG_BYTES) {
+            chain.update(text, SHORT_BYTES, LONG_BYTES - SHORT_BYTES);
+            hashes.addFirst(chain.nextHash());
         }
-        return new SharedPrefix(mark, hashes);
+        return new SharedPrefix(cacheScope, hashes);
     }
 
-    /** The first characters, at least as many as count. */
-    private static String said(GenerateRequest request) {
+    /** Returns the request's leading characters, at least as many as are hashed. */
+    private static String leadingText(GenerateRequest request) {
         if (!request.hasChat()) {
-            return start(
+            return truncate(
                     request.hasTokens()
                             ? request.getTokens().getTokensList().toString()
                             : request.getPrompt());
         }
-        StringBuilder said = new StringBuilder();
+        StringBuilder text = new StringBuilder();
         for (ChatTool tool : request.getChat().getToolsList()) {
-            said.append(tool.getName()).append(start(tool.getDescription()));
+            text.append(tool.getName()).append(truncate(tool.getDescription()));
         }
         for (ChatMessage message : request.getChat().getMessagesList()) {
-            if (said.length() >= LONG_BYTES) {
+            if (text.length() >= LONG_BYTES) {
                 break;
             }
-            said.append(message.getRole()).append(start(message.getContent()));
+            text.append(message.getRole()).append(truncate(message.getContent()));
         }
-        return start(said.toString());
+        return truncate(text.toString());
     }
 
-    private static String start(String text) {
+    private static String truncate(String text) {
         return text.substring(0, Math.min(text.length(), LONG_BYTES));
     }
 }

@@ -17,13 +17,13 @@ import java.util.Locale;
 import java.util.Map;
 
 /**
- * A pool's status as fields for programs: what {@code GET /status} and {@code sahkar status --json}
+ * Converts a pool's status to the fields that {@code GET /status} and {@code sahkar status --json}
  * print.
  */
 public final class StatusFields {
     private StatusFields() {}
 
-    /** Maps, lists, strings and numbers, in a fixed order. */
+    /** Returns nested maps, lists, strings and numbers, in a fixed order. */
     public static Map<String, Object> of(PoolStatus status) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("coordinator", status.getCoordinatorId());
@@ -46,7 +46,7 @@ public final class StatusFields {
         fields.put("endpoint", hello.getEndpoint());
         fields.put("software", hello.getSoftware());
         fields.put("library", hello.getLibrary());
-        fields.put("memory_bytes", WorkerListing.lentBytes(worker));
+        fields.put("memory_bytes", WorkerListing.contributedBytes(worker));
         fields.put("card_bytes", worker.getCardBytes());
         fields.put("threads", hello.getThreads());
         fields.put("present", worker.getPresent());
@@ -60,11 +60,12 @@ public final class StatusFields {
         fields.put("shards", worker.getShardsList().stream().map(StatusFields::shard).toList());
         fields.put(
                 "assigned", worker.getAssignedList().stream().map(StatusFields::assigned).toList());
-        Map<String, Object> ways = new LinkedHashMap<>();
-        for (PeerLatency way : worker.getLatenciesList()) {
-            ways.put(way.getWorkerId(), way.getMicros() == 0 ? null : way.getMicros());
+        Map<String, Object> latencies = new LinkedHashMap<>();
+        for (PeerLatency latency : worker.getLatenciesList()) {
+            latencies.put(
+                    latency.getWorkerId(), latency.getMicros() == 0 ? null : latency.getMicros());
         }
-        fields.put("one_way_micros", ways);
+        fields.put("one_way_micros", latencies);
         return fields;
     }
 

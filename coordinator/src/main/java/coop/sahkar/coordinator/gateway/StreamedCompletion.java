@@ -19,39 +19,41 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An answer as a stream of one or more choices. The next event of a choice is asked for when the
- * reader's connection has taken the last one. The response's headers wait for the first head's
- * first sign, so that a refusal still gets its own HTTP status, but not for long: then comments
- * keep the reader company. What goes wrong with one choice ends all.
+ * Streams a completion with one or more choices.
+ *
+ * <p>A choice's next event is requested only after the client's connection has consumed the
+ * previous one. The response headers wait briefly for the first event from a head, so that a
+ * rejection still gets its own HTTP status; after that delay they are sent and pings keep the
+ * connection alive. A failure of one choice ends all of them.
  */
 final class StreamedCompletion {
     private final HttpResponseWriter response = HttpResponse.streaming();
-    private final GatewayTimeouts patience;
+    private final GatewayTimeouts timeouts;
     private final Time time;
     private final CompletionHeaders headers;
     private final RunGroup runs = new RunGroup();
 
-    // All below: guarded by this.
+    // The fields below are guarded by this.
     private final ApiFormat format;
     private final int choices;
     private @Nullable Finished total;
-    private int finished;
+    private int finishedChoices;
     private boolean headersSent;
     private boolean opened;
-    private boolean over;
-    private long writtenNanos;
+    private boolean done;
+    private long lastWriteNanos;
 
     StreamedCompletion(
             ApiFormat format,
             int choices,
-            GatewayTimeouts patience,
+            GatewayTimeouts timeouts,
             CompletionHeaders headers,
             Time time) {
         this.time = time;
-        this.writtenNanos = time.nanoTime();
+        this.lastWriteNanos = time.nanoTime();
         this.format = format;
         this.choices = choices;
-        this.patience = patience;
+        this.timeouts = timeouts;
         this.headers = headers;
         var _ =
                 response.whenComplete()
@@ -65,13 +67,11 @@ final class StreamedCompletion {
         return runs;
     }
 
-    /** The response to give to the reader. */
     HttpResponse response() {
         return response;
     }
 
-    /** Hears of one choice. */
-    GenerationListener choice(int index) {
+    GenerationListener choiceListener(int index) {
         return new ChoiceListener(index);
     }
 
@@ -84,18 +84,18 @@ final class StreamedCompletion {
         }
 
         @Override
-        public void begun(GenerationRun begun) {
-            begins(begun);
-            super.begun(begun);
+        public void onBegin(GenerationRun run) {
+            handleRunBegin(run);
+            super.onBegin(run);
         }
 
         @Override
-        public void event(GenerationEvent event) {
-            boolean more =
+        public void onEvent(GenerationEvent event) {
+            boolean wantsMore =
                     switch (event.getEventCase()) {
-                        case STARTED -> started(event.getStarted()) && tell(event);
+                        case STARTED -> handleStarted(event.getStarted()) && writeProgress(event);
                         case DELTA -> {
-                            boolean written = piece(index, event.getDelta());
+                            boolean written = writeDelta(index, event.getDelta());
                             if (!written) {
                                 cancelAll();
                             }
@@ -107,164 +107,167 @@ final class StreamedCompletion {
                             cancelAll();
                             yield false;
                         }
-                        case REROUTED -> rerouted(event.getRerouted()) && tell(event);
-                        case PREFILLED -> tell(event);
+                        case REROUTED ->
+                                handleRerouted(event.getRerouted()) && writeProgress(event);
+                        case PREFILLED -> writeProgress(event);
                         case LEAVING, EVENT_NOT_SET -> true;
                     };
-            if (more) {
-                var _ = response.whenConsumed().thenRun(this::next);
+            if (wantsMore) {
+                var _ = response.whenConsumed().thenRun(this::requestNext);
             }
         }
 
         @Override
-        public void waiting(long millis, String why) {
-            keepCompany(millis, why);
+        public void onWaiting(long millis, String reason) {
+            keepAlive(millis, reason);
         }
     }
 
     private void cancelAll() {
         synchronized (this) {
-            over = true;
+            done = true;
         }
         runs.cancel();
     }
 
-    private synchronized void begins(GenerationRun run) {
-        format.begun(run);
+    private synchronized void handleRunBegin(GenerationRun run) {
+        format.onRunBegin(run);
     }
 
-    /** What happens beside the text, for a reader who wants to know. */
-    private synchronized boolean tell(GenerationEvent event) {
-        if (opened && !over) {
-            format.news(event).forEach(this::write);
+    /** Writes progress events if the client asked for them. */
+    private synchronized boolean writeProgress(GenerationEvent event) {
+        if (opened && !done) {
+            format.progressEvents(event).forEach(this::write);
         }
-        breakSilence("");
+        pingIfIdle("");
         return true;
     }
 
-    private synchronized boolean started(Started started) {
-        format.started(started);
-        headers.started(started);
-        open();
+    private synchronized boolean handleStarted(Started started) {
+        format.onStarted(started);
+        headers.onStarted(started);
+        openStream();
         return true;
     }
 
-    private synchronized boolean piece(int index, Delta delta) {
-        if (!over) {
-            open();
-            format.piece(index, delta).forEach(this::write);
+    private synchronized boolean writeDelta(int index, Delta delta) {
+        if (!done) {
+            openStream();
+            format.deltaEvents(index, delta).forEach(this::write);
         }
-        return sound();
+        return checkFormatError();
     }
 
-    private synchronized boolean rerouted(Rerouted rerouted) {
+    private synchronized boolean handleRerouted(Rerouted rerouted) {
         if (rerouted.hasResume()) {
-            format.goesOnFrom(rerouted.getResume());
+            format.onResumePoint(rerouted.getResume());
         }
         return true;
     }
 
-    /** Whether it can be written on; its reader is told if not. */
-    private boolean sound() {
-        Problem wrong = format.fault();
-        if (wrong != null) {
-            fail(wrong);
+    /** Returns true if the format can continue; otherwise reports its error to the client. */
+    private boolean checkFormatError() {
+        Problem error = format.error();
+        if (error != null) {
+            fail(error);
         }
-        return wrong == null;
+        return error == null;
     }
 
-    private synchronized void keepCompany(long millis, String why) {
-        if (over) {
+    private synchronized void keepAlive(long millis, String reason) {
+        if (done) {
             return;
         }
-        if (!headersSent && millis >= patience.headersMillis()) {
+        if (!headersSent && millis >= timeouts.headersMillis()) {
             sendHeaders();
         }
-        breakSilence(why);
+        pingIfIdle(reason);
     }
 
-    /** Readers and proxies hang up on silence, also while a head reads a long prompt. */
-    private void breakSilence(String why) {
-        long silent = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - writtenNanos);
+    /** Clients and proxies close idle connections, even during a long prefill. */
+    private void pingIfIdle(String reason) {
+        long idleMillis = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - lastWriteNanos);
         HttpData ping =
-                headersSent && !over && silent >= patience.pingMillis() ? format.ping(why) : null;
+                headersSent && !done && idleMillis >= timeouts.pingMillis()
+                        ? format.ping(reason)
+                        : null;
         if (ping != null) {
             write(ping);
         }
     }
 
     private void sendHeaders() {
-        if (headersSent || over) {
+        if (headersSent || done) {
             return;
         }
         headersSent = true;
         ResponseHeadersBuilder builder =
                 ResponseHeaders.builder(200)
-                        .contentType(format.streamType())
+                        .contentType(format.streamContentType())
                         .set(HttpHeaderNames.CACHE_CONTROL, "no-cache")
                         .set("x-accel-buffering", "no");
         headers.addTo(builder);
         write(builder.build());
     }
 
-    /** The first events tell of the head that answers, so they wait for it. */
-    private void open() {
+    /** Writes the start events, which depend on the head's first event and so must wait for it. */
+    private void openStream() {
         sendHeaders();
-        if (opened || over) {
+        if (opened || done) {
             return;
         }
         opened = true;
         for (int index = 0; index < choices; index++) {
-            format.opening(index).forEach(this::write);
+            format.startEvents(index).forEach(this::write);
         }
     }
 
-    private synchronized boolean finish(int index, Finished end) {
-        if (over) {
+    private synchronized boolean finish(int index, Finished finished) {
+        if (done) {
             return false;
         }
-        open();
-        format.ended(index, end).forEach(this::write);
-        if (!sound()) {
+        openStream();
+        format.finishEvents(index, finished).forEach(this::write);
+        if (!checkFormatError()) {
             return false;
         }
-        Finished all = format.together(total, end);
-        total = all;
-        finished++;
-        if (finished == choices) {
-            over = true;
-            format.closing(all).forEach(this::write);
+        Finished sum = format.sumUsage(total, finished);
+        total = sum;
+        finishedChoices++;
+        if (finishedChoices == choices) {
+            done = true;
+            format.endEvents(sum).forEach(this::write);
             response.close();
         }
         return false;
     }
 
-    /** A reader that takes nothing gets no last words: they would wait in memory for ever. */
+    /** A stalled client gets no error event, because it would stay buffered forever. */
     private synchronized void fail(Problem problem) {
-        if (over) {
+        if (done) {
             return;
         }
-        over = true;
+        done = true;
         if (problem.kind() == Problem.Kind.CANCELLED) {
             response.abort();
         } else if (headersSent) {
-            write(format.broken(problem));
+            write(format.errorEvent(problem));
             response.close();
         } else {
             var _ =
-                    format.refused(problem)
+                    format.errorResponse(problem)
                             .aggregate()
-                            .thenAccept(whole -> {
-                                write(whole.headers());
-                                write(whole.content());
+                            .thenAccept(aggregated -> {
+                                write(aggregated.headers());
+                                write(aggregated.content());
                                 response.close();
                             });
         }
     }
 
-    /** A write after the reader is gone is lost; the runs hear of it through the response. */
+    /** Writes after a disconnect are dropped; the response's completion cancels the runs. */
     private void write(HttpObject object) {
-        writtenNanos = time.nanoTime();
+        lastWriteNanos = time.nanoTime();
         var _ = response.tryWrite(object);
     }
 }

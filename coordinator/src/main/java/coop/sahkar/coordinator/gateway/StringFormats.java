@@ -9,33 +9,34 @@ import java.util.regex.PatternSyntaxException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The form that a schema asks of a text with {@code format} and {@code pattern}, as a grammar. Zod
- * writes both: then the format will do where the pattern says the same.
+ * Converts the {@code format} and {@code pattern} of a string schema into GBNF. Zod emits both; the
+ * format's grammar is then used if the pattern agrees with it.
  */
 final class StringFormats {
     /**
-     * A format.
+     * A supported string format.
      *
-     * @param grammar GBNF, without the quotes; may name rules of {@link JsonRules}
-     * @param least characters that its texts have at least
-     * @param most characters that they have at most
-     * @param examples some texts of all its shapes, to see whether a pattern says the same
+     * @param grammar GBNF without the quotes; may refer to {@link JsonRules}
+     * @param minLength the minimum length of its strings
+     * @param maxLength the maximum length of its strings
+     * @param examples strings that cover its variants, to test whether a pattern agrees
      */
-    private record Format(String grammar, int least, int most, List<String> examples) {
+    private record Format(String grammar, int minLength, int maxLength, List<String> examples) {
         Format(String grammar, int length, String... examples) {
             this(grammar, length, length, List.of(examples));
         }
 
-        boolean fits(int shortest, int longest) {
-            return shortest <= least && (longest < 0 || most <= longest);
+        boolean fits(int wantedMin, int wantedMax) {
+            return wantedMin <= minLength && (wantedMax < 0 || maxLength <= wantedMax);
         }
     }
 
-    private static final int MAX_COUNTED = Limits.MAX_GRAMMAR_REPEATS * Limits.MAX_GRAMMAR_REPEATS;
+    private static final int MAX_ENFORCED_LENGTH =
+            Limits.MAX_GRAMMAR_REPEATS * Limits.MAX_GRAMMAR_REPEATS;
 
     private static final String NAME = "[a-z0-9]{1,16}";
     private static final String HOST = NAME + " (\".\" " + NAME + "){0,2} \".\" [a-z]{2,6}";
-    private static final String BYTE =
+    private static final String OCTET =
             "(\"25\" [0-5] | \"2\" [0-4] [0-9] | \"1\" [0-9]{2} | [1-9]? [0-9])";
 
     private static final Map<String, Format> FORMATS =
@@ -68,7 +69,7 @@ final class StringFormats {
                     Map.entry(
                             "ipv4",
                             new Format(
-                                    BYTE + " (\".\" " + BYTE + "){3}",
+                                    OCTET + " (\".\" " + OCTET + "){3}",
                                     7,
                                     15,
                                     List.of("0.0.0.0", "255.249.199.99"))),
@@ -85,8 +86,8 @@ final class StringFormats {
                                     6,
                                     List.of("P1D", "PT999S", "PT1H"))));
 
-    /** Names that mean the same, or what is narrower. */
-    private static final Map<String, String> SAME =
+    /** Maps other format names to an equivalent or narrower supported format. */
+    private static final Map<String, String> ALIASES =
             Map.of(
                     "url", "uri",
                     "iri", "uri",
@@ -96,8 +97,8 @@ final class StringFormats {
                     "idn-hostname", "hostname",
                     "ipvanyaddress", "ipv4");
 
-    /** Formats that every text has: they say what it is for. */
-    private static final Set<String> ANY =
+    /** Formats that describe a string's purpose and do not constrain it. */
+    private static final Set<String> UNCONSTRAINED =
             Set.of("password", "binary", "path", "file-path", "directory-path");
 
     private StringFormats() {}
@@ -111,99 +112,105 @@ final class StringFormats {
                 "ffffffff-ffff-%sfff-bfff-ffffffffffff".formatted(version));
     }
 
-    private static @Nullable Format known(String format) {
+    private static @Nullable Format lookup(String format) {
         return format.matches("uuid[1-8]")
                 ? uuid(format.charAt(format.length() - 1))
-                : FORMATS.get(SAME.getOrDefault(format, format));
+                : FORMATS.get(ALIASES.getOrDefault(format, format));
     }
 
     /**
-     * A character that comes so often. Where that is more often than a part of a grammar may
-     * repeat, the grammar counts in blocks, and such texts end a little early.
+     * Returns GBNF that repeats a character. Counts above the grammar's repetition limit are built
+     * from blocks, which lowers the maximum length slightly.
      *
-     * @param most negative for any number, as is what no answer reaches
+     * @param maxLength negative for no limit; a limit that no completion can reach is dropped too
      */
-    static String ofLength(String one, int least, int most) {
-        if (most <= Limits.MAX_GRAMMAR_REPEATS || most > MAX_COUNTED) {
-            String bound = most < 0 || most > MAX_COUNTED ? "" : "" + most;
-            return one + "{" + least + "," + bound + "}";
+    static String repeat(String charRule, int minLength, int maxLength) {
+        if (maxLength <= Limits.MAX_GRAMMAR_REPEATS || maxLength > MAX_ENFORCED_LENGTH) {
+            String bound = maxLength < 0 || maxLength > MAX_ENFORCED_LENGTH ? "" : "" + maxLength;
+            return charRule + "{" + minLength + "," + bound + "}";
         }
-        int rest = most - least;
-        int blocks = Math.ceilDiv(rest, Limits.MAX_GRAMMAR_REPEATS);
-        int size = rest / blocks;
+        int optionalLength = maxLength - minLength;
+        int blocks = Math.ceilDiv(optionalLength, Limits.MAX_GRAMMAR_REPEATS);
+        int size = optionalLength / blocks;
         return "%s (%s{%d}){0,%d} %s{0,%d}"
                 .formatted(
-                        least == 0 ? "" : one + "{" + least + "}", one, size, blocks - 1, one, size)
+                        minLength == 0 ? "" : charRule + "{" + minLength + "}",
+                        charRule,
+                        size,
+                        blocks - 1,
+                        charRule,
+                        size)
                 .strip();
     }
 
     /**
-     * The grammar of a text between its quotes.
+     * Returns the grammar for a string's contents, between its quotes.
      *
-     * @param least characters it must have
-     * @param most characters it may have; negative for any number
-     * @return null if no form is asked for
-     * @throws InvalidRequestException naming what cannot be had
+     * @param minLength the minimum length
+     * @param maxLength the maximum length; negative for none
+     * @return null if the schema constrains neither format nor pattern
+     * @throws InvalidRequestException naming the unsupported keyword
      */
-    static @Nullable String grammar(JsonFields fields, int least, int most, String at) {
-        String format = fields.has("format") ? text(fields, "format", at) : "";
-        Format known = known(format);
-        String pattern = fields.has("pattern") ? text(fields, "pattern", at) : "";
+    static @Nullable String grammar(JsonFields fields, int minLength, int maxLength, String path) {
+        String format = fields.has("format") ? text(fields, "format", path) : "";
+        Format known = lookup(format);
+        String pattern = fields.has("pattern") ? text(fields, "pattern", path) : "";
         if (known != null
-                && known.fits(least, most)
-                && (pattern.isEmpty() || finds(pattern, known.examples))) {
+                && known.fits(minLength, maxLength)
+                && (pattern.isEmpty() || matchesAll(pattern, known.examples))) {
             return known.grammar;
         }
         if (!pattern.isEmpty()) {
-            return ofPattern(pattern, least, most, at);
+            return ofPattern(pattern, minLength, maxLength, path);
         }
-        if (format.isEmpty() || ANY.contains(format)) {
+        if (format.isEmpty() || UNCONSTRAINED.contains(format)) {
             return null;
         }
         throw new InvalidRequestException(
-                at + ".format",
+                path + ".format",
                 "%s.format must be one of %s, within minLength and maxLength."
                         .formatted(
-                                at,
+                                path,
                                 String.join(", ", FORMATS.keySet().stream().sorted().toList())));
     }
 
-    private static String text(JsonFields fields, String word, String at) {
-        return JsonFields.text(fields.object().get(word), at + "." + word);
+    private static String text(JsonFields fields, String keyword, String path) {
+        return JsonFields.text(fields.object().get(keyword), path + "." + keyword);
     }
 
-    private static String ofPattern(String pattern, int least, int most, String at) {
-        PatternGrammar.Part part = PatternGrammar.of(pattern, least, most, at + ".pattern");
-        if (part.least() < least || (most >= 0 && part.most() > most)) {
+    private static String ofPattern(String pattern, int minLength, int maxLength, String path) {
+        PatternGrammar.Part part =
+                PatternGrammar.of(pattern, minLength, maxLength, path + ".pattern");
+        if (part.minLength() < minLength || (maxLength >= 0 && part.maxLength() > maxLength)) {
             throw new InvalidRequestException(
-                    at + ".pattern",
-                    at
+                    path + ".pattern",
+                    path
                             + ".pattern allows other lengths than minLength and maxLength do; let it say them.");
         }
         return "(" + part.grammar() + ")";
     }
 
-    private static boolean finds(String pattern, List<String> examples) {
+    private static boolean matchesAll(String pattern, List<String> examples) {
         try {
             Pattern compiled = Pattern.compile(pattern);
             return examples.stream()
-                    .allMatch(one -> compiled.matcher(new StepLimitedText(one)).find());
-        } catch (PatternSyntaxException | StepLimitException other) {
+                    .allMatch(example -> compiled.matcher(new StepLimitedText(example)).find());
+        } catch (PatternSyntaxException | StepLimitException unusable) {
             return false;
         }
     }
 
-    /** A search took too many steps. */
+    /** A regex search exceeded its step limit. */
     private static final class StepLimitException extends RuntimeException {
         StepLimitException() {
             super(null, null, false, false);
         }
     }
 
-    /** A text that can be looked at only so often: some expressions would search for ever. */
+    /** A text that limits how often it is read, to stop catastrophic backtracking. */
     private static final class StepLimitedText implements CharSequence {
         private final String text;
-        private int left = Limits.MAX_GRAMMAR_CHARS;
+        private int stepsLeft = Limits.MAX_GRAMMAR_CHARS;
 
         StepLimitedText(String text) {
             this.text = text;
@@ -216,7 +223,7 @@ final class StringFormats {
 
         @Override
         public char charAt(int index) {
-            if (left-- <= 0) {
+            if (stepsLeft-- <= 0) {
                 throw new StepLimitException();
             }
             return text.charAt(index);

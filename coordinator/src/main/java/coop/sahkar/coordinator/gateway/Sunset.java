@@ -7,7 +7,7 @@ import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.util.Locale;
 
-/** Tells whoever is answered by a model that it will be withdrawn (RFC 8594). */
+/** The {@code Sunset} header (RFC 8594), which warns clients that a model will be withdrawn. */
 final class Sunset {
     /** The header; its value is an HTTP date. */
     static final String HEADER = "sunset";
@@ -19,19 +19,20 @@ final class Sunset {
     private Sunset() {}
 
     /**
-     * The same response with the header, if there is something to tell.
+     * Adds the header if a withdrawal is scheduled.
      *
-     * @param goneAtMillis Unix time from which the model is withdrawn; 0 when it stays
+     * @param sunsetAtMillis the Unix time of the withdrawal; 0 if none is scheduled
      */
-    static HttpResponse on(HttpResponse response, long goneAtMillis) {
-        return goneAtMillis == 0
+    static HttpResponse addHeader(HttpResponse response, long sunsetAtMillis) {
+        return sunsetAtMillis == 0
                 ? response
                 : response.mapHeaders(headers ->
-                        headers.withMutations(all -> all.set(HEADER, httpDate(goneAtMillis))));
+                        headers.withMutations(
+                                builder -> builder.set(HEADER, httpDate(sunsetAtMillis))));
     }
 
-    /** Whether a model takes no more requests, though its last answers may still be under way. */
-    static boolean over(ModelStatus model, long unixMillis) {
+    /** True if the model accepts no more requests; its last generations may still be running. */
+    static boolean isPast(ModelStatus model, long unixMillis) {
         return model.getGoneAtMillis() != 0 && model.getGoneAtMillis() <= unixMillis;
     }
 

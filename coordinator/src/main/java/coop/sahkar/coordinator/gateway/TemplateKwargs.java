@@ -6,52 +6,59 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Reads what a request says to the model's chat template: whether to think, and how much. A
- * template that knows nothing of it passes it over.
+ * Reads the variables that a request passes to the model's chat template, such as whether and how
+ * much to reason. Templates ignore variables that they do not know.
  */
 final class TemplateKwargs {
     private static final String EFFORT = "reasoning_effort";
-    private static final String SWITCH = "enable_thinking";
+    private static final String ENABLE_THINKING = "enable_thinking";
 
-    /** Templates call the switch by one of these names. */
-    private static final List<String> THINK = List.of(SWITCH, "thinking");
+    /** Templates use one of these names for the reasoning switch. */
+    private static final List<String> THINKING_VARIABLES = List.of(ENABLE_THINKING, "thinking");
 
     private TemplateKwargs() {}
 
     /**
-     * Puts the wishes of a request into its chat.
+     * Copies a request's template variables into its chat.
      *
-     * @throws InvalidRequestException for the first fault found
+     * @throws InvalidRequestException for the first error found
      */
-    static void write(JsonFields fields, Chat.Builder chat) {
-        JsonFields reasoning = described(fields, "reasoning");
+    static void apply(JsonFields fields, Chat.Builder chat) {
+        JsonFields reasoning = objectOrEmpty(fields, "reasoning");
         String effort = fields.text(EFFORT, reasoning.text("effort", ""));
         if (!effort.isEmpty()) {
-            put(chat, EFFORT, Json.text(effort));
+            put(chat, EFFORT, Json.stringNode(effort));
         }
-        String thinking = described(fields, "thinking").text("type", "");
-        boolean told = fields.has(SWITCH) || reasoning.has("enabled") || !thinking.isEmpty();
-        boolean none = effort.equals("none") || thinking.equals("disabled");
-        if (told || none) {
-            boolean think =
-                    !none && fields.flag(SWITCH, reasoning.flag("enabled", !thinking.isEmpty()));
-            THINK.forEach(name -> chat.putTemplateValues(name, Boolean.toString(think)));
+        String thinking = objectOrEmpty(fields, "thinking").text("type", "");
+        boolean specified =
+                fields.has(ENABLE_THINKING) || reasoning.has("enabled") || !thinking.isEmpty();
+        boolean disabled = effort.equals("none") || thinking.equals("disabled");
+        if (specified || disabled) {
+            boolean enabled =
+                    !disabled
+                            && fields.flag(
+                                    ENABLE_THINKING,
+                                    reasoning.flag("enabled", !thinking.isEmpty()));
+            THINKING_VARIABLES.forEach(
+                    name -> chat.putTemplateValues(name, Boolean.toString(enabled)));
         }
-        JsonFields given = fields.inner("chat_template_kwargs");
-        if (given != null) {
-            given.object()
+        JsonFields kwargs = fields.nested("chat_template_kwargs");
+        if (kwargs != null) {
+            kwargs.object()
                     .properties()
                     .forEach(value -> put(chat, value.getKey(), value.getValue()));
         }
     }
 
-    /** What other services have for the same: an object, or nothing. */
-    private static JsonFields described(JsonFields fields, String name) {
+    /**
+     * Returns another provider's equivalent field if it is an object; otherwise an empty object.
+     */
+    private static JsonFields objectOrEmpty(JsonFields fields, String name) {
         return new JsonFields(
                 fields.get(name) instanceof ObjectNode object ? object : Json.object());
     }
 
     private static void put(Chat.Builder chat, String name, JsonNode value) {
-        chat.putTemplateValues(name, Json.written(value));
+        chat.putTemplateValues(name, Json.write(value));
     }
 }

@@ -9,72 +9,76 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import java.util.concurrent.CompletableFuture;
 
-/** Says how many tokens a chat has as its model's template writes it, and answers nothing else. */
+/** Counts the tokens of a chat after applying the model's chat template, without generating. */
 final class TokenCountService extends JsonService {
-    private final CompletionDispatcher answering;
-    private final TokenizerClient heads;
-    private final RequestParser reader;
-    private final String object;
+    private final CompletionDispatcher dispatcher;
+    private final TokenizerClient tokenizer;
+    private final RequestParser parser;
+    private final String objectType;
 
-    /** Reads a request as the route does that would answer it. */
+    /** Parses a request as the corresponding generation endpoint would. */
     @FunctionalInterface
     interface RequestParser {
         /**
-         * What would be generated.
+         * Returns the generation request.
          *
-         * @throws InvalidRequestException for the first fault found
+         * @throws InvalidRequestException for the first error found
          */
-        GenerateRequest read(ServiceRequestContext context, AggregatedHttpRequest whole);
+        GenerateRequest read(ServiceRequestContext context, AggregatedHttpRequest httpRequest);
     }
 
     /**
-     * @param object what OpenAI calls this kind of answer; empty where it has no name
+     * Creates the service.
+     *
+     * @param objectType the value of the response's {@code objectType} field; empty to omit it
      */
     TokenCountService(
-            CompletionDispatcher answering,
-            TokenizerClient heads,
-            RequestParser reader,
-            String object) {
-        this.answering = answering;
-        this.heads = heads;
-        this.reader = reader;
-        this.object = object;
+            CompletionDispatcher dispatcher,
+            TokenizerClient tokenizer,
+            RequestParser parser,
+            String objectType) {
+        this.dispatcher = dispatcher;
+        this.tokenizer = tokenizer;
+        this.parser = parser;
+        this.objectType = objectType;
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         ApiDialect dialect = ApiDialect.of(context.path());
         try {
-            GenerateRequest asked = reader.read(context, whole);
+            GenerateRequest request = parser.read(context, httpRequest);
             return HttpResponse.of(
-                    answering
-                            .turnstile()
-                            .question(Callers.of(context))
-                            .thenCompose(turn ->
-                                    turn
+                    dispatcher
+                            .rateLimiter()
+                            .acquireWithoutSession(Callers.of(context))
+                            .thenCompose(decision ->
+                                    decision
                                                     instanceof
                                                     RateLimiter.Decision.Rejected(
-                                                            Problem limit,
+                                                            Problem problem,
                                                             var _)
                                             ? CompletableFuture.completedFuture(
-                                                    dialect.refused(limit))
-                                            : counted(asked, dialect)));
-        } catch (InvalidRequestException refused) {
-            return dialect.refused(refused.problem());
+                                                    dialect.errorResponse(problem))
+                                            : countTokens(request, dialect)));
+        } catch (InvalidRequestException invalid) {
+            return dialect.errorResponse(invalid.problem());
         }
     }
 
-    private CompletableFuture<HttpResponse> counted(GenerateRequest asked, ApiDialect dialect) {
-        return heads.tokenize(
-                        asked.getModel(), TokenizeRequest.newBuilder().setChat(asked.getChat()))
+    private CompletableFuture<HttpResponse> countTokens(
+            GenerateRequest request, ApiDialect dialect) {
+        return tokenizer
+                .tokenize(
+                        request.getModel(), TokenizeRequest.newBuilder().setChat(request.getChat()))
                 .thenApply(reply ->
                         reply.hasProblem()
-                                ? dialect.refused(Wire.fromWire(reply.getProblem()))
-                                : told(reply.getTokensCount()));
+                                ? dialect.errorResponse(Wire.fromWire(reply.getProblem()))
+                                : toResponse(reply.getTokensCount()));
     }
 
-    private HttpResponse told(int tokens) {
+    private HttpResponse toResponse(int tokens) {
         var json = Json.object().put("input_tokens", tokens);
-        return Json.response(200, object.isEmpty() ? json : json.put("object", object));
+        return Json.response(200, objectType.isEmpty() ? json : json.put("object", objectType));
     }
 }

@@ -22,8 +22,8 @@ import java.util.function.BiConsumer;
 import java.util.function.Function;
 
 /**
- * Asks heads what needs no session: a route is drawn to find one and given back at once; its ticket
- * proves who asks.
+ * Makes the head calls that need no session: tokenize and detokenize. It selects a route to find a
+ * head and releases it immediately; the route's ticket authenticates the call.
  */
 final class TokenizerClient {
     private final GenerationRunner runner;
@@ -32,58 +32,60 @@ final class TokenizerClient {
         this.runner = runner;
     }
 
-    /** The answers to several questions, in their order. */
-    static <T> CompletableFuture<List<T>> all(List<CompletableFuture<T>> answers) {
-        return CompletableFuture.allOf(answers.toArray(CompletableFuture[]::new))
-                .thenApply(_ -> answers.stream().map(CompletableFuture::join).toList());
+    /** Combines futures into one list of results, in order. */
+    static <T> CompletableFuture<List<T>> allOf(List<CompletableFuture<T>> futures) {
+        return CompletableFuture.allOf(futures.toArray(CompletableFuture[]::new))
+                .thenApply(_ -> futures.stream().map(CompletableFuture::join).toList());
     }
 
-    /** The id of a model, whatever its caller calls it. */
-    String modelId(String named) {
-        return runner.models().id(named).orElse(named);
+    /** Resolves a model name or alias to its id; returns an unknown name unchanged. */
+    String modelId(String name) {
+        return runner.models().resolveId(name).orElse(name);
     }
 
     CompletableFuture<TokenizeReply> tokenize(String model, TokenizeRequest.Builder request) {
-        return tokenize(draw(model), request);
+        return tokenize(selectRoute(model), request);
     }
 
-    /** Asks the head of a route from {@link #awaitRoute}. */
+    /** Tokenizes at the head of a route from {@link #awaitRoute}. */
     CompletableFuture<TokenizeReply> tokenize(RouteResult route, TokenizeRequest.Builder request) {
-        return ask(
+        return call(
                 route,
                 problem -> TokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
-                (head, answer) ->
-                        head.stub().tokenize(request.setTicket(head.ticket()).build(), answer));
+                (head, future) ->
+                        head.stub().tokenize(request.setTicket(head.ticket()).build(), future));
     }
 
     CompletableFuture<DetokenizeReply> detokenize(String model, DetokenizeRequest.Builder request) {
-        return ask(
-                draw(model),
+        return call(
+                selectRoute(model),
                 problem -> DetokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
-                (head, answer) ->
-                        head.stub().detokenize(request.setTicket(head.ticket()).build(), answer));
+                (head, future) ->
+                        head.stub().detokenize(request.setTicket(head.ticket()).build(), future));
     }
 
-    /** A route for any number of questions; waits in the admission queue while the pool is full. */
+    /**
+     * Returns a route for any number of calls; waits in the admission queue while the pool is full.
+     */
     CompletableFuture<RouteResult> awaitRoute(String model, String account) {
-        RouteResult now = draw(model);
-        if (!(now instanceof RouteResult.NoRoute(Problem problem, var _))
+        RouteResult immediate = selectRoute(model);
+        if (!(immediate instanceof RouteResult.NoRoute(Problem problem, var _))
                 || problem.kind() != Problem.Kind.OVERLOADED) {
-            return CompletableFuture.completedFuture(now);
+            return CompletableFuture.completedFuture(immediate);
         }
         CompletableFuture<RouteResult> admitted = new CompletableFuture<>();
         AdmissionController.Applicant applicant = admitted::complete;
-        runner.admission().enter(applicant, account, RouteQuery.fresh(modelId(model), 1));
+        runner.admission().enqueue(applicant, account, RouteQuery.newSession(modelId(model), 1));
         return admitted.thenApply(route -> {
             release(route);
-            runner.admission().left(applicant);
+            runner.admission().release(applicant);
             return route;
         });
     }
 
     /** A route for any number of questions, or why there is none right now. */
-    RouteResult draw(String model) {
-        RouteResult route = runner.routes().draw(RouteQuery.fresh(modelId(model), 1));
+    RouteResult selectRoute(String model) {
+        RouteResult route = runner.routes().select(RouteQuery.newSession(modelId(model), 1));
         release(route);
         return route;
     }
@@ -96,57 +98,59 @@ final class TokenizerClient {
 
     private record Head(HeadGrpc.HeadStub stub, SignedTicket ticket) {}
 
-    private <A> CompletableFuture<A> ask(
-            RouteResult drawn,
-            Function<Problem, A> refusal,
-            BiConsumer<Head, StreamObserver<A>> question) {
-        CompletableFuture<A> answer = new CompletableFuture<>();
-        switch (drawn) {
+    private <A> CompletableFuture<A> call(
+            RouteResult routeResult,
+            Function<Problem, A> toErrorReply,
+            BiConsumer<Head, StreamObserver<A>> rpc) {
+        CompletableFuture<A> future = new CompletableFuture<>();
+        switch (routeResult) {
             case RouteResult.NoRoute(Problem problem, var _) ->
-                    answer.complete(refusal.apply(problem));
+                    future.complete(toErrorReply.apply(problem));
             case RouteResult.Found(var route) -> {
                 SealedTicket ticket = route.ticket();
                 RouteStage stage = ticket.ticket().head();
-                ReplyObserver<A> reply = new ReplyObserver<>(stage.workerId(), answer, refusal);
+                ReplyObserver<A> observer =
+                        new ReplyObserver<>(stage.workerId(), future, toErrorReply);
                 try {
-                    question.accept(head(stage, ticket), reply);
+                    rpc.accept(head(stage, ticket), observer);
                 } catch (IllegalArgumentException | IllegalStateException unreachable) {
-                    reply.onError(Status.UNAVAILABLE.asRuntimeException());
+                    observer.onError(Status.UNAVAILABLE.asRuntimeException());
                 }
             }
         }
-        return answer;
+        return future;
     }
 
     private Head head(RouteStage stage, SealedTicket ticket) {
         HeadGrpc.HeadStub stub =
-                HeadGrpc.newStub(runner.heads().to(stage.workerId(), runner.address(stage)))
+                HeadGrpc.newStub(runner.heads().get(stage.workerId(), runner.address(stage)))
                         .withDeadlineAfter(
-                                runner.time().stretch(GatewayLimits.TOKENIZE_MILLIS),
+                                runner.time().stretch(GatewayLimits.TOKENIZE_TIMEOUT_MILLIS),
                                 TimeUnit.MILLISECONDS)
                         .withMaxInboundMessageSize(Limits.MAX_TOKENIZED_BYTES);
-        return new Head(stub, HeadRequests.signed(ticket));
+        return new Head(stub, HeadRequests.toWire(ticket));
     }
 
-    /** Hears one answer, or why there is none. */
+    /** Completes a future with the reply, or with an error reply. */
     private record ReplyObserver<A>(
-            String worker, CompletableFuture<A> answer, Function<Problem, A> refusal)
+            String worker, CompletableFuture<A> future, Function<Problem, A> toErrorReply)
             implements StreamObserver<A> {
         @Override
         public void onNext(A value) {
-            answer.complete(value);
+            future.complete(value);
         }
 
         @Override
         public void onError(Throwable failure) {
-            Problem problem = Problems.ofStatus(Status.fromThrowable(failure), worker);
-            answer.complete(refusal.apply(problem));
+            Problem problem = Problems.fromStatus(Status.fromThrowable(failure), worker);
+            future.complete(toErrorReply.apply(problem));
         }
 
         @Override
         public void onCompleted() {
-            answer.complete(
-                    refusal.apply(Problems.lost("Worker %s said nothing.".formatted(worker))));
+            future.complete(
+                    toErrorReply.apply(
+                            Problems.workerLost("Worker %s said nothing.".formatted(worker))));
         }
     }
 }

@@ -17,76 +17,79 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * {@code POST /tokenize}, {@code /detokenize} and {@code /apply-template}, as vLLM and
- * llama-server; which of them is told by the request's fields. A worker that holds the model's head
- * does it.
+ * Serves {@code POST /tokenize}, {@code /detokenize} and {@code /apply-template} in the format of
+ * vLLM or llama-server, depending on the request's fields. A worker that holds the model's head
+ * does the work.
  */
 final class TokenizerService extends JsonService {
     private final GatewayPool pool;
-    private final CompletionDispatcher answering;
-    private final TokenizerClient heads;
-    private final Operation kind;
+    private final CompletionDispatcher dispatcher;
+    private final TokenizerClient tokenizer;
+    private final Operation operation;
 
-    /** What is asked. */
+    /** The endpoint that an instance serves. */
     enum Operation {
-        /** Tokens of a text. */
-        CUT,
-        /** Text of tokens. */
-        JOIN,
-        /** A chat as its model's template writes it. */
-        TEMPLATE
+        TOKENIZE,
+        DETOKENIZE,
+        APPLY_TEMPLATE
     }
 
     TokenizerService(
             GatewayPool pool,
-            CompletionDispatcher answering,
-            TokenizerClient heads,
-            Operation kind) {
+            CompletionDispatcher dispatcher,
+            TokenizerClient tokenizer,
+            Operation operation) {
         this.pool = pool;
-        this.answering = answering;
-        this.heads = heads;
-        this.kind = kind;
+        this.dispatcher = dispatcher;
+        this.tokenizer = tokenizer;
+        this.operation = operation;
     }
 
     @Override
-    HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
+    HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         return HttpResponse.of(
-                answering
-                        .turnstile()
-                        .question(Callers.of(context))
-                        .thenCompose(turn ->
-                                answer(whole, turn).thenApply(said -> turn.headers().on(said))));
+                dispatcher
+                        .rateLimiter()
+                        .acquireWithoutSession(Callers.of(context))
+                        .thenCompose(decision ->
+                                answer(httpRequest, decision)
+                                        .thenApply(
+                                                response -> decision.headers().applyTo(response))));
     }
 
     private CompletableFuture<HttpResponse> answer(
-            AggregatedHttpRequest whole, RateLimiter.Decision turn) {
-        if (turn instanceof RateLimiter.Decision.Rejected(Problem problem, var _)) {
-            return CompletableFuture.completedFuture(refused(problem));
+            AggregatedHttpRequest httpRequest, RateLimiter.Decision decision) {
+        if (decision instanceof RateLimiter.Decision.Rejected(Problem problem, var _)) {
+            return CompletableFuture.completedFuture(errorResponse(problem));
         }
         try {
-            JsonFields fields = answering.runner().models().asked(whole.content().array());
-            return kind == Operation.JOIN ? join(fields) : cut(fields);
-        } catch (InvalidRequestException wrong) {
-            return CompletableFuture.completedFuture(refused(wrong.problem()));
+            JsonFields fields =
+                    dispatcher
+                            .runner()
+                            .models()
+                            .parseWithDefaultModel(httpRequest.content().array());
+            return operation == Operation.DETOKENIZE ? detokenize(fields) : tokenize(fields);
+        } catch (InvalidRequestException invalid) {
+            return CompletableFuture.completedFuture(errorResponse(invalid.problem()));
         }
     }
 
-    private CompletableFuture<HttpResponse> cut(JsonFields fields) {
+    private CompletableFuture<HttpResponse> tokenize(JsonFields fields) {
         String model = fields.text("model", "");
-        boolean llama = fields.has("content");
+        boolean llamaFormat = fields.has("content");
         boolean pieces = fields.flag("with_pieces") || fields.flag("return_token_strs");
         TokenizeRequest.Builder request =
                 TokenizeRequest.newBuilder()
                         .setWithPieces(pieces)
-                        .setWithText(kind == Operation.TEMPLATE);
-        if (fields.has("messages") || kind == Operation.TEMPLATE) {
+                        .setWithText(operation == Operation.APPLY_TEMPLATE);
+        if (fields.has("messages") || operation == Operation.APPLY_TEMPLATE) {
             Chat.Builder chat =
                     new ChatReader(new HistoryRepairs()).read(fields.get("messages")).toBuilder();
-            TemplateKwargs.write(fields, chat);
+            TemplateKwargs.apply(fields, chat);
             request.setChat(chat.addAllTools(ToolReader.read(fields).toWire()))
                     .setWithoutAnswer(!fields.flag("add_generation_prompt", true));
         } else {
-            String text = fields.text(llama ? "content" : "prompt");
+            String text = fields.text(llamaFormat ? "content" : "prompt");
             if (text == null) {
                 throw new InvalidRequestException(
                         "prompt", "prompt is missing; so are content and messages.");
@@ -95,24 +98,25 @@ final class TokenizerService extends JsonService {
                     .setAddSpecial(
                             fields.has("add_special")
                                     ? fields.flag("add_special")
-                                    : fields.flag("add_special_tokens", !llama))
+                                    : fields.flag("add_special_tokens", !llamaFormat))
                     .setParseSpecial(fields.flag("parse_special", true));
         }
-        return heads.tokenize(model, request)
+        return tokenizer
+                .tokenize(model, request)
                 .thenApply(reply ->
                         reply.hasProblem()
-                                ? refused(Wire.fromWire(reply.getProblem()))
-                                : Json.response(200, told(reply, llama, model)));
+                                ? errorResponse(Wire.fromWire(reply.getProblem()))
+                                : Json.response(200, tokenizeJson(reply, llamaFormat, model)));
     }
 
-    private ObjectNode told(TokenizeReply reply, boolean llama, String model) {
-        if (kind == Operation.TEMPLATE) {
+    private ObjectNode tokenizeJson(TokenizeReply reply, boolean llamaFormat, String model) {
+        if (operation == Operation.APPLY_TEMPLATE) {
             return Json.object().put("prompt", reply.getText());
         }
-        return llama ? llama(reply) : vllm(reply, model);
+        return llamaFormat ? llamaServerJson(reply) : vllmJson(reply, model);
     }
 
-    private static ObjectNode llama(TokenizeReply reply) {
+    private static ObjectNode llamaServerJson(TokenizeReply reply) {
         ObjectNode json = Json.object();
         ArrayNode tokens = json.putArray("tokens");
         for (int i = 0; i < reply.getTokensCount(); i++) {
@@ -124,19 +128,19 @@ final class TokenizerService extends JsonService {
                 ByteString piece = reply.getPieces(i);
                 if (piece.isValidUtf8()) {
                     token.put("piece", piece.toStringUtf8());
-                } else { // a part of a character
+                } else { // a partial UTF-8 sequence
                     ArrayNode bytes = token.putArray("piece");
-                    piece.forEach(one -> bytes.add(Byte.toUnsignedInt(one)));
+                    piece.forEach(b -> bytes.add(Byte.toUnsignedInt(b)));
                 }
             }
         }
         return json;
     }
 
-    private ObjectNode vllm(TokenizeReply reply, String model) {
+    private ObjectNode vllmJson(TokenizeReply reply, String model) {
         ObjectNode json = Json.object();
         json.put("count", reply.getTokensCount());
-        json.put("max_model_len", pool.contextLength(heads.modelId(model)));
+        json.put("max_model_len", pool.contextLength(tokenizer.modelId(model)));
         ArrayNode tokens = json.putArray("tokens");
         reply.getTokensList().forEach(tokens::add);
         if (reply.getPiecesCount() == 0) {
@@ -148,7 +152,7 @@ final class TokenizerService extends JsonService {
         return json;
     }
 
-    private CompletableFuture<HttpResponse> join(JsonFields fields) {
+    private CompletableFuture<HttpResponse> detokenize(JsonFields fields) {
         String model = fields.text("model", "");
         JsonNode tokens = fields.get("tokens");
         if (tokens == null || !tokens.isArray()) {
@@ -162,21 +166,22 @@ final class TokenizerService extends JsonService {
             }
             request.addTokens(token.intValue());
         }
-        return heads.detokenize(model, request)
+        return tokenizer
+                .detokenize(model, request)
                 .thenApply(reply ->
                         reply.hasProblem()
-                                ? refused(Wire.fromWire(reply.getProblem()))
-                                : Json.response(200, joined(reply)));
+                                ? errorResponse(Wire.fromWire(reply.getProblem()))
+                                : Json.response(200, detokenizeJson(reply)));
     }
 
-    private static ObjectNode joined(DetokenizeReply reply) {
+    private static ObjectNode detokenizeJson(DetokenizeReply reply) {
         ObjectNode json = Json.object();
         json.put("prompt", reply.getText());
         json.put("content", reply.getText());
         return json;
     }
 
-    private static HttpResponse refused(Problem problem) {
+    private static HttpResponse errorResponse(Problem problem) {
         return OpenAiErrors.response(problem);
     }
 }

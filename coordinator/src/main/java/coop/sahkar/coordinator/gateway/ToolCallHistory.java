@@ -23,11 +23,11 @@ final class ToolCallHistory {
     /** The result of a call that the client never answered. */
     static final String NO_RESULT = "[The call returned no result.]";
 
-    /** Messages that are merged into one; each merge copies the text so far. */
+    /** The maximum number of messages merged into one; each merge copies the text so far. */
     private static final int MAX_MERGES = Limits.MAX_CALLS;
 
     private static final String UNKNOWN_TOOL = "tool";
-    private static final Pattern NOT_IN_NAMES = Pattern.compile("[^A-Za-z0-9_./-]");
+    private static final Pattern INVALID_NAME_CHARS = Pattern.compile("[^A-Za-z0-9_./-]");
 
     /**
      * A message as the client sent it; ids may be empty or repeated.
@@ -56,15 +56,15 @@ final class ToolCallHistory {
     }
 
     /** Repairs a chat that came over gRPC. */
-    static Chat paired(Chat chat) {
+    static Chat pair(Chat chat) {
         List<Entry> entries = chat.getMessagesList().stream().map(m -> new Entry(m, "")).toList();
         return chat.toBuilder()
                 .clearMessages()
-                .addAllMessages(paired(entries, new HistoryRepairs()))
+                .addAllMessages(pair(entries, new HistoryRepairs()))
                 .build();
     }
 
-    static List<ChatMessage> paired(List<Entry> entries, HistoryRepairs repairs) {
+    static List<ChatMessage> pair(List<Entry> entries, HistoryRepairs repairs) {
         ToolCallHistory history = new ToolCallHistory(repairs);
         entries.forEach(entry -> history.resultIds.add(entry.message().getCallId()));
         for (int i = 0; i < entries.size(); i++) {
@@ -93,12 +93,12 @@ final class ToolCallHistory {
         ChatMessage.Builder assistant = message.toBuilder().clearCalls();
         if (endsWithCalls() && !last && merges < MAX_MERGES) {
             merges++;
-            repairs.repaired();
+            repairs.markRepaired();
             ChatMessage first = messages.removeLast();
             assistant
                     .addAllCalls(first.getCallsList())
-                    .setContent(joined(first.getContent(), message.getContent()))
-                    .setThought(joined(first.getThought(), message.getThought()));
+                    .setContent(join(first.getContent(), message.getContent()))
+                    .setThought(join(first.getThought(), message.getThought()));
         } else {
             merges = 0;
             closePending();
@@ -109,25 +109,28 @@ final class ToolCallHistory {
                 assistant.addCalls(call);
                 pending.add(new Pending(given.getId(), call));
             } else {
-                repairs.repaired(); // its result brings it back, in a message of its own
+                repairs.markRepaired(); // its result restores it in a separate message
             }
         }
         messages.add(assistant.build());
         resultIndex = messages.size();
     }
 
-    private static String joined(String first, String second) {
+    private static String join(String first, String second) {
         return first.isEmpty() || second.isEmpty() ? first + second : first + "\n\n" + second;
     }
 
     /** Gives a call a valid name, and an id that no pending call has. */
     private ChatCall register(ChatCall given) {
         String name = given.getName();
-        String cut = name.substring(0, Math.min(name.length(), Limits.MAX_TOOL_NAME));
-        String valid = name.isEmpty() ? UNKNOWN_TOOL : NOT_IN_NAMES.matcher(cut).replaceAll("_");
+        String truncated = name.substring(0, Math.min(name.length(), Limits.MAX_TOOL_NAME));
+        String valid =
+                name.isEmpty()
+                        ? UNKNOWN_TOOL
+                        : INVALID_NAME_CHARS.matcher(truncated).replaceAll("_");
         boolean duplicate = pending.stream().anyMatch(p -> p.call.getId().equals(given.getId()));
         if (duplicate || !valid.equals(name)) {
-            repairs.repaired();
+            repairs.markRepaired();
         }
         String id = duplicate || given.getId().isEmpty() ? newId() : given.getId();
         ChatCall call = given.toBuilder().setId(id).setName(valid).build();
@@ -150,15 +153,15 @@ final class ToolCallHistory {
         if (match.isPresent()) {
             if (resultIndex < messages.size()
                     || !(id.isEmpty() || id.equals(match.get().clientId))) {
-                repairs.repaired();
+                repairs.markRepaired();
             }
             pending.remove(match.get());
             messages.add(
                     resultIndex++, result.toBuilder().setCallId(match.get().call.getId()).build());
             return;
         }
-        // The call was trimmed away or lies further back: it is stated again before its result.
-        repairs.repaired();
+        // The call was trimmed away or is further back, so repeat it before its result.
+        repairs.markRepaired();
         ChatCall stub = ChatCall.newBuilder().setName(toolName).setArguments("{}").build();
         ChatCall call = register(callsById.getOrDefault(id, stub).toBuilder().setId(id).build());
         messages.add(ChatMessage.newBuilder().setRole("assistant").addCalls(call).build());
@@ -166,7 +169,7 @@ final class ToolCallHistory {
     }
 
     /**
-     * By id; a result with no known id takes a call that no other result names, by tool or order.
+     * Matches by id. A result with an unknown id takes an unclaimed call, by tool name or by order.
      */
     private Optional<Pending> match(String id, String toolName) {
         Optional<Pending> exact = firstPending(p -> !id.isEmpty() && p.clientId.equals(id));
@@ -184,7 +187,7 @@ final class ToolCallHistory {
 
     private void closePending() {
         for (Pending unanswered : pending) {
-            repairs.repaired();
+            repairs.markRepaired();
             messages.add(
                     resultIndex++,
                     ChatMessage.newBuilder()

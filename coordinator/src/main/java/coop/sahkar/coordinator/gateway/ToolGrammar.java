@@ -8,8 +8,8 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * A grammar for calls of functions, whose arguments follow the functions' schemas. How the model
- * writes calls it leaves to {@link CallSyntax}, whose rules the head adds.
+ * Builds a GBNF grammar for tool calls whose arguments follow the tools' schemas. The
+ * model-specific call syntax is left to {@link CallSyntax}, whose rules the head adds.
  */
 final class ToolGrammar {
     private static final String ROOT = "root ::= ";
@@ -34,50 +34,49 @@ final class ToolGrammar {
                     .formatted(CallSyntax.REST, CallSyntax.ARGUMENTS_FIRST, CallSyntax.MEMBERS);
 
     private final Set<String> rules = new LinkedHashSet<>();
-    private final SchemaRelaxer loose = new SchemaRelaxer();
+    private final SchemaRelaxer relaxer = new SchemaRelaxer();
 
-    /** Whether arguments follow a schema only where they must, so that many functions fit. */
-    private final boolean brief;
+    /** If true, only strict tools get schema rules, so that many tools fit in the grammar. */
+    private final boolean strictSchemasOnly;
 
-    private ToolGrammar(boolean brief) {
-        this.brief = brief;
+    private ToolGrammar(boolean strictSchemasOnly) {
+        this.strictSchemasOnly = strictSchemasOnly;
     }
 
     /**
-     * A grammar for calls, or for calls and other text.
+     * Returns a grammar for tool calls, or for either tool calls or text.
      *
-     * @param form grammar of the other text; empty: an answer must be a call
-     * @throws InvalidRequestException naming what cannot be had
+     * @param textGrammar the grammar of the text; empty if the response must be a tool call
+     * @throws InvalidRequestException naming what is unsupported
      */
-    static String of(List<ToolReader.Tool> tools, boolean parallel, String form) {
-        ToolGrammar made = new ToolGrammar(false);
-        made.addAll(tools, parallel, form);
-        if (made.isTooLarge()) {
-            made = new ToolGrammar(true);
-            made.addAll(tools, parallel, form);
+    static String of(List<ToolReader.Tool> tools, boolean parallel, String textGrammar) {
+        ToolGrammar builder = new ToolGrammar(false);
+        builder.addAll(tools, parallel, textGrammar);
+        if (builder.isTooLarge()) {
+            builder = new ToolGrammar(true);
+            builder.addAll(tools, parallel, textGrammar);
         }
-        return made.text();
+        return builder.build();
     }
 
-    private void addAll(List<ToolReader.Tool> tools, boolean parallel, String form) {
-        add(ROOT + (form.isEmpty() ? "calls" : "calls | form"));
+    private void addAll(List<ToolReader.Tool> tools, boolean parallel, String textGrammar) {
+        add(ROOT + (textGrammar.isEmpty() ? "calls" : "calls | form"));
         addCalls(tools, parallel);
-        if (!form.isEmpty()) {
-            include(form, "form");
+        if (!textGrammar.isEmpty()) {
+            include(textGrammar, "form");
         }
     }
 
     /**
-     * A grammar for any text, in which a call is one as soon as it begins. Functions that make too
-     * large a grammar are called in whatever way the model likes.
+     * Returns a grammar that allows any text, but constrains a tool call once it starts.
      *
-     * @return empty for none
-     * @throws InvalidRequestException naming what cannot be had
+     * @return empty if the grammar would be too large; calls are then unconstrained
+     * @throws InvalidRequestException naming what is unsupported
      */
-    static String free(List<ToolReader.Tool> tools, boolean parallel) {
-        ToolGrammar made = new ToolGrammar(false);
-        made.add(ROOT + (parallel ? CallSyntax.FREE : CallSyntax.FREE_ONE));
-        made.addCalls(tools, true);
+    static String withFreeText(List<ToolReader.Tool> tools, boolean parallel) {
+        ToolGrammar builder = new ToolGrammar(false);
+        builder.add(ROOT + (parallel ? CallSyntax.FREE : CallSyntax.FREE_ONE));
+        builder.addCalls(tools, true);
         List<String> nameFirst = new ArrayList<>();
         List<String> argumentsFirst = new ArrayList<>();
         for (int i = 0; i < tools.size(); i++) {
@@ -86,17 +85,18 @@ final class ToolGrammar {
             argumentsFirst.add("args-%d member-name %s".formatted(i, name));
         }
         String rule = "%s ::= member-colon (%s) member-close";
-        made.add(rule.formatted(CallSyntax.REST, String.join(" | ", nameFirst)));
-        made.add(rule.formatted(CallSyntax.ARGUMENTS_FIRST, String.join(" | ", argumentsFirst)));
-        MEMBER_RULES.lines().forEach(made::add);
-        return made.isTooLarge() ? "" : made.written();
+        builder.add(rule.formatted(CallSyntax.REST, String.join(" | ", nameFirst)));
+        builder.add(rule.formatted(CallSyntax.ARGUMENTS_FIRST, String.join(" | ", argumentsFirst)));
+        MEMBER_RULES.lines().forEach(builder::add);
+        return builder.isTooLarge() ? "" : builder.render();
     }
 
     private void addCalls(List<ToolReader.Tool> tools, boolean parallel) {
-        String more = "(%s call){0,%d} ".formatted(CallSyntax.BETWEEN, GatewayLimits.MAX_CALLS - 1);
+        String moreCalls =
+                "(%s call){0,%d} ".formatted(CallSyntax.BETWEEN, GatewayLimits.MAX_TOOL_CALLS - 1);
         add(
                 "calls ::= %s call %s%s"
-                        .formatted(CallSyntax.OPEN, parallel ? more : "", CallSyntax.CLOSE));
+                        .formatted(CallSyntax.OPEN, parallel ? moreCalls : "", CallSyntax.CLOSE));
         List<String> names = new ArrayList<>();
         for (int i = 0; i < tools.size(); i++) {
             names.add("call-" + i);
@@ -109,37 +109,34 @@ final class ToolGrammar {
             add(
                     "%s ::= \"{\\\"name\\\": \\\"%s\\\"\" %s args-%d \"}\""
                             .formatted(names.get(i), tool.name(), CallSyntax.KEY, i));
-            include(arguments(tool, "t" + i + "-"), "args-" + i);
+            include(argumentsGrammar(tool, "t" + i + "-"), "args-" + i);
         }
     }
 
-    /**
-     * A schema that no grammar holds to is refused only where it must be followed; elsewhere the
-     * rest of it counts.
-     */
-    private String arguments(ToolReader.Tool tool, String prefix) {
+    /** An unsupported schema is rejected for a strict tool, and relaxed for any other. */
+    private String argumentsGrammar(ToolReader.Tool tool, String prefix) {
         if (tool.parameters() == null) {
             return ROOT + "\"{}\"";
         }
-        if (brief && !tool.strict()) {
+        if (strictSchemasOnly && !tool.strict()) {
             return SchemaGrammar.anyObject();
         }
-        String at = tool.at() + ".parameters";
+        String path = tool.path() + ".parameters";
         try {
-            return SchemaGrammar.of(tool.parameters(), at, prefix);
-        } catch (InvalidRequestException refused) {
+            return SchemaGrammar.of(tool.parameters(), path, prefix);
+        } catch (InvalidRequestException invalid) {
             if (tool.strict()) {
-                throw refused;
+                throw invalid;
             }
         }
         try {
-            return SchemaGrammar.of(loose.ofArguments(tool.parameters()), at, prefix);
-        } catch (InvalidRequestException impossible) {
+            return SchemaGrammar.of(relaxer.relaxArguments(tool.parameters()), path, prefix);
+        } catch (InvalidRequestException unsupported) {
             return SchemaGrammar.anyObject();
         }
     }
 
-    /** Takes another grammar in, its root under a name; rules that both have are the same. */
+    /** Includes another grammar with its root renamed. Rules that share a name are identical. */
     private void include(String grammar, String name) {
         for (String rule : grammar.split("\n", -1)) {
             add(rule.startsWith(ROOT) ? name + " ::= " + rule.substring(ROOT.length()) : rule);
@@ -152,24 +149,24 @@ final class ToolGrammar {
         }
     }
 
-    private String text() {
+    private String build() {
         if (isTooLarge()) {
             throw new InvalidRequestException(
                     "tools", "tools make too large a grammar; offer fewer or simpler functions.");
         }
-        return written();
+        return render();
     }
 
     private boolean isTooLarge() {
         for (CallSyntax syntax : CallSyntax.values()) {
-            if (Grammar.fault(syntax.complete(written())).isPresent()) {
+            if (Grammar.fault(syntax.complete(render())).isPresent()) {
                 return true;
             }
         }
         return false;
     }
 
-    private String written() {
+    private String render() {
         return String.join("\n", rules) + "\n";
     }
 }

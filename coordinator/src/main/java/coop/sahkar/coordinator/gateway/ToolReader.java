@@ -14,20 +14,23 @@ import tools.jackson.databind.node.ObjectNode;
 
 /** Reads {@code tools}, {@code tool_choice} and {@code parallel_tool_calls}. */
 final class ToolReader {
-    private static final Pattern NAME = Pattern.compile(Limits.TOOL_NAME);
+    private static final Pattern NAME_PATTERN = Pattern.compile(Limits.TOOL_NAME);
 
-    /** Words of a schema that may say that it is one of an object. */
-    private static final Set<String> SAY_TYPE = Set.of("type", "$ref", "anyOf", "oneOf", "allOf");
+    /** Schema keywords that can specify the type. */
+    private static final Set<String> TYPE_KEYWORDS =
+            Set.of("type", "$ref", "anyOf", "oneOf", "allOf");
 
     /**
-     * What a request says of functions.
+     * The tool settings of a request.
      *
-     * @param offered to the model; none if it is to call none
-     * @param forced those of which it must call one; none if it need not
-     * @param parallel whether it may call several at once
+     * @param offered the tools shown to the model; empty if it must not call any
+     * @param forced the tools of which it must call one; empty if a call is optional
+     * @param parallel whether it may make several calls in one response
      */
     record Tools(List<Tool> offered, List<Tool> forced, boolean parallel) {
-        /** What is taken for a call in the answer; null if nothing is. */
+        /**
+         * Returns the rules for recognizing tool calls in the output; null if no tools are offered.
+         */
         @Nullable CallRules rules() {
             if (offered.isEmpty()) {
                 return null;
@@ -37,34 +40,34 @@ final class ToolReader {
             return new CallRules(names, parallel);
         }
 
-        /** The functions on offer, as heads are told. */
+        /** Returns the offered tools as sent to heads. */
         List<ChatTool> toWire() {
             return offered.stream().map(Tool::toWire).toList();
         }
 
-        /** The grammar of the answer, given that of its text. */
-        String grammar(String form) {
+        /** Returns the grammar of the whole response, given the grammar of its text. */
+        String grammar(String textGrammar) {
             if (offered.isEmpty()) {
-                return form;
+                return textGrammar;
             }
-            if (forced.isEmpty() && form.isEmpty()) {
-                return ToolGrammar.free(offered, parallel);
+            if (forced.isEmpty() && textGrammar.isEmpty()) {
+                return ToolGrammar.withFreeText(offered, parallel);
             }
             return forced.isEmpty()
-                    ? ToolGrammar.of(offered, parallel, form)
+                    ? ToolGrammar.of(offered, parallel, textGrammar)
                     : ToolGrammar.of(forced, parallel, "");
         }
     }
 
     /**
-     * One function.
+     * One function tool.
      *
-     * @param at its place in the request
-     * @param parameters JSON schema of its arguments; null: it takes none
-     * @param strict whether the arguments must follow the schema to the letter
+     * @param path its path in the request
+     * @param parameters the JSON schema of its arguments; null if it takes none
+     * @param strict whether the schema must be enforced in full
      */
     record Tool(
-            String at,
+            String path,
             String name,
             String description,
             @Nullable ObjectNode parameters,
@@ -73,7 +76,7 @@ final class ToolReader {
             return ChatTool.newBuilder()
                     .setName(name)
                     .setDescription(description)
-                    .setParameters(parameters == null ? "" : Json.written(parameters))
+                    .setParameters(parameters == null ? "" : Json.write(parameters))
                     .build();
         }
     }
@@ -81,12 +84,12 @@ final class ToolReader {
     private ToolReader() {}
 
     /**
-     * Reads a request's functions.
+     * Parses a request's tool settings.
      *
-     * @throws InvalidRequestException for the first fault found
+     * @throws InvalidRequestException for the first error found
      */
     static Tools read(JsonFields fields) {
-        List<Tool> tools = tools(fields.get("tools"));
+        List<Tool> tools = readTools(fields.get("tools"));
         boolean parallel = fields.flag("parallel_tool_calls", true);
         JsonNode choice = fields.get("tool_choice");
         if (choice == null) {
@@ -94,32 +97,32 @@ final class ToolReader {
         }
         String kind = choice.path("type").asString("");
         return switch (kind) {
-            case "function" -> new Tools(tools, List.of(named(choice, tools)), parallel);
+            case "function" -> new Tools(tools, List.of(findNamed(choice, tools)), parallel);
             case "allowed_tools" -> {
                 JsonNode allowed = choice.path(kind);
-                List<Tool> some =
+                List<Tool> allowedTools =
                         allowed.path("tools")
                                 .valueStream()
-                                .map(one -> named(one, tools))
+                                .map(item -> findNamed(item, tools))
                                 .distinct()
                                 .toList();
-                yield chosen(allowed.path("mode").asString(""), some, parallel);
+                yield forMode(allowed.path("mode").asString(""), allowedTools, parallel);
             }
-            default -> chosen(choice.asString(kind), tools, parallel);
+            default -> forMode(choice.asString(kind), tools, parallel);
         };
     }
 
-    /** Some tools write the word into an object, and some say "any" for "required". */
-    private static Tools chosen(String word, List<Tool> tools, boolean parallel) {
-        return switch (word) {
+    /** Some clients wrap the mode in an object, and some send "any" for "required". */
+    private static Tools forMode(String mode, List<Tool> tools, boolean parallel) {
+        return switch (mode) {
             case "none" -> new Tools(List.of(), List.of(), parallel);
             case "auto" -> new Tools(tools, List.of(), parallel);
-            case "required", "any" -> new Tools(tools, atLeastOne(tools), parallel);
-            default -> throw wrongChoice();
+            case "required", "any" -> new Tools(tools, requireNonEmpty(tools), parallel);
+            default -> throw invalidChoice();
         };
     }
 
-    private static List<Tool> atLeastOne(List<Tool> tools) {
+    private static List<Tool> requireNonEmpty(List<Tool> tools) {
         if (tools.isEmpty()) {
             throw new InvalidRequestException(
                     "tool_choice", "tool_choice asks for a call, but tools offers no function.");
@@ -127,10 +130,10 @@ final class ToolReader {
         return tools;
     }
 
-    private static Tool named(JsonNode choice, List<Tool> tools) {
+    private static Tool findNamed(JsonNode choice, List<Tool> tools) {
         JsonNode name = (choice.has("function") ? choice.get("function") : choice).path("name");
         if (!name.isString()) {
-            throw wrongChoice();
+            throw invalidChoice();
         }
         return tools.stream()
                 .filter(tool -> tool.name().equals(name.stringValue()))
@@ -140,14 +143,14 @@ final class ToolReader {
                                 "tool_choice", "tool_choice names a function that tools lacks."));
     }
 
-    private static InvalidRequestException wrongChoice() {
+    private static InvalidRequestException invalidChoice() {
         return new InvalidRequestException(
                 "tool_choice",
                 "tool_choice must be none, auto, required, allowed_tools, or"
                         + " {\"type\":\"function\",\"function\":{\"name\":\"…\"}}.");
     }
 
-    private static List<Tool> tools(@Nullable JsonNode node) {
+    private static List<Tool> readTools(@Nullable JsonNode node) {
         if (node == null) {
             return List.of();
         }
@@ -159,78 +162,82 @@ final class ToolReader {
         List<Tool> tools = new ArrayList<>();
         Set<String> names = new LinkedHashSet<>();
         for (int i = 0; i < node.size(); i++) {
-            if (isOther(node.get(i))) {
+            if (isNonFunction(node.get(i))) {
                 continue;
             }
-            Tool tool = tool(node.get(i), "tools[" + i + "]");
+            Tool tool = readTool(node.get(i), "tools[" + i + "]");
             if (!names.add(tool.name())) {
                 throw new InvalidRequestException(
-                        tool.at() + ".name", tool.at() + ".name is that of an earlier function.");
+                        tool.path() + ".name",
+                        tool.path() + ".name is that of an earlier function.");
             }
             tools.add(tool);
         }
         return tools;
     }
 
-    /** Whether some of what is offered is no function, and left out. */
-    static boolean isLacking(JsonFields fields) {
+    /** True if the request offers tools that are not functions; those are dropped. */
+    static boolean hasDroppedTools(JsonFields fields) {
         JsonNode tools = fields.get("tools");
-        return tools != null && tools.valueStream().anyMatch(ToolReader::isOther);
+        return tools != null && tools.valueStream().anyMatch(ToolReader::isNonFunction);
     }
 
-    /** A tool of a kind that other services have, such as a search. */
-    private static boolean isOther(JsonNode tool) {
+    /** True for a provider's built-in tool, such as web search. */
+    private static boolean isNonFunction(JsonNode tool) {
         String type = tool.path("type").asString("");
         return !type.isEmpty() && !type.equals("function");
     }
 
-    private static Tool tool(JsonNode node, String at) {
+    private static Tool readTool(JsonNode node, String path) {
         if (!node.path("type").asString("").equals("function") && !node.has("function")) {
-            throw new InvalidRequestException(at + ".type", at + ".type must be function.");
+            throw new InvalidRequestException(path + ".type", path + ".type must be function.");
         }
         boolean flat = node.path("name").isString(); // as in /v1/responses
-        String place = flat ? at : at + ".function";
+        String functionPath = flat ? path : path + ".function";
         if (!((flat ? node : node.get("function")) instanceof ObjectNode object)) {
-            throw new InvalidRequestException(place, place + " must be an object with a name.");
+            throw new InvalidRequestException(
+                    functionPath, functionPath + " must be an object with a name.");
         }
         String name = object.path("name").isString() ? object.get("name").stringValue() : "";
-        checkName(name, place);
+        checkName(name, functionPath);
         JsonFields fields = new JsonFields(object);
         JsonNode description = fields.get("description");
         JsonNode strict = fields.get("strict");
         if (strict != null && !strict.isBoolean()) {
             throw new InvalidRequestException(
-                    place + ".strict", place + ".strict must be true or false.");
+                    functionPath + ".strict", functionPath + ".strict must be true or false.");
         }
         return new Tool(
-                place,
+                functionPath,
                 name,
-                description == null ? "" : JsonFields.text(description, place + ".description"),
-                parameters(fields.get("parameters"), place + ".parameters"),
+                description == null
+                        ? ""
+                        : JsonFields.text(description, functionPath + ".description"),
+                parameters(fields.get("parameters"), functionPath + ".parameters"),
                 strict != null && strict.booleanValue());
     }
 
-    /** Refuses what cannot be a function's name. */
-    static void checkName(String name, String at) {
-        if (!NAME.matcher(name).matches()) {
+    /** Rejects an invalid tool name. */
+    static void checkName(String name, String path) {
+        if (!NAME_PATTERN.matcher(name).matches()) {
             throw new InvalidRequestException(
-                    at + ".name",
-                    at
+                    path + ".name",
+                    path
                             + ".name must have 1 to %d letters, digits, underscores, hyphens, dots and slashes."
                                     .formatted(Limits.MAX_TOOL_NAME));
         }
     }
 
-    /** The schema of a function's arguments; null for none. */
-    static @Nullable ObjectNode parameters(@Nullable JsonNode node, String at) {
+    /** Returns the schema of a tool's arguments; null if it has none. */
+    static @Nullable ObjectNode parameters(@Nullable JsonNode node, String path) {
         if (node == null) {
             return null;
         }
         if (node instanceof ObjectNode object
                 && object.path("type").asString("object").equals("object")) {
-            boolean said = object.propertyNames().stream().anyMatch(SAY_TYPE::contains);
-            return said ? object : object.deepCopy().put("type", "object");
+            boolean hasType = object.propertyNames().stream().anyMatch(TYPE_KEYWORDS::contains);
+            return hasType ? object : object.deepCopy().put("type", "object");
         }
-        throw new InvalidRequestException(at, at + " must be the JSON schema of an object.");
+        throw new InvalidRequestException(path, path + " must be the JSON schema of an object.");
     }
 }

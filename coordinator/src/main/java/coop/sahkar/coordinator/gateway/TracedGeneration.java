@@ -12,9 +12,8 @@ import io.opentelemetry.api.trace.Tracer;
 import java.util.List;
 
 /**
- * Tells OpenTelemetry of a generation: a span with the names of its conventions for generative
- * models, and nothing of what was said. Without OpenTelemetry's agent in the process it does
- * nothing.
+ * Records a generation as an OpenTelemetry span, following the generative AI conventions. Prompts
+ * and completions are never recorded. A no-op unless the OpenTelemetry agent is loaded.
  */
 final class TracedGeneration extends ForwardingListener {
     private static final String CANCELLED = "cancelled";
@@ -25,8 +24,8 @@ final class TracedGeneration extends ForwardingListener {
     private final Span span;
 
     TracedGeneration(
-            Tracer tracer, String operation, GenerateRequest request, GenerationListener reader) {
-        super(reader);
+            Tracer tracer, String operation, GenerateRequest request, GenerationListener listener) {
+        super(listener);
         this.operation = operation;
         this.span =
                 tracer.spanBuilder(operation)
@@ -43,25 +42,25 @@ final class TracedGeneration extends ForwardingListener {
     }
 
     @Override
-    public void event(GenerationEvent event) {
+    public void onEvent(GenerationEvent event) {
         switch (event.getEventCase()) {
-            case STARTED -> named(event.getStarted().getModelId());
+            case STARTED -> setModel(event.getStarted().getModelId());
             case FINISHED -> finish(event.getFinished());
             case FAILED -> fail(Problems.label(event.getFailed()));
             case DELTA, PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
         }
-        super.event(event);
+        super.onEvent(event);
     }
 
-    private void named(String model) {
+    private void setModel(String model) {
         span.updateName(operation + " " + model);
         span.setAttribute("gen_ai.request.model", model);
         span.setAttribute("gen_ai.response.model", model);
     }
 
     private void finish(Finished finished) {
-        boolean cut = finished.getReason() == FinishReason.FINISH_REASON_LENGTH;
-        span.setAttribute(FINISH_REASONS, List.of(cut ? "length" : "stop"));
+        boolean truncated = finished.getReason() == FinishReason.FINISH_REASON_LENGTH;
+        span.setAttribute(FINISH_REASONS, List.of(truncated ? "length" : "stop"));
         span.setAttribute("gen_ai.usage.input_tokens", (long) finished.getPromptTokens());
         span.setAttribute("gen_ai.usage.output_tokens", (long) finished.getCompletionTokens());
         span.end();
@@ -74,8 +73,8 @@ final class TracedGeneration extends ForwardingListener {
     }
 
     @Override
-    public void abandoned() {
+    public void onAbandoned() {
         fail(CANCELLED);
-        super.abandoned();
+        super.onAbandoned();
     }
 }

@@ -42,9 +42,9 @@ final class Truncation {
     /** The strategies for a request, in the order in which to try them. */
     static List<Strategy> strategies(OpenAiRequest request, int context) {
         GenerateRequest generate = request.generate();
-        FillInMiddle gap = request.prompts().gap();
+        FillInMiddle infill = request.prompts().fillInMiddle();
         String prompt = generate.getPrompt();
-        if (gap != null) {
+        if (infill != null) {
             return List.of(
                     byLength(
                             context,
@@ -54,9 +54,9 @@ final class Truncation {
                                                     .setPrompt(end(prompt, chars))
                                                     .build(),
                                             new FillInMiddle(
-                                                    start(gap.behind(), chars),
-                                                    gap.begun(),
-                                                    gap.files()))));
+                                                    start(infill.suffix(), chars),
+                                                    infill.completionPrefix(),
+                                                    infill.files()))));
         }
         if (!generate.hasChat()) {
             return List.of(
@@ -104,11 +104,11 @@ final class Truncation {
 
     /** Where the kept part may start: at 0, a user message, or a later assistant message. */
     private static List<Integer> starts(Chat chat) {
-        int question = lastUser(chat);
+        int lastUserIndex = lastUser(chat);
         int end = chat.getMessagesCount() - (chat.getContinuesLast() ? 1 : 0);
         List<Integer> starts = new ArrayList<>(List.of(0));
         for (int i = 1; i < end; i++) {
-            if (chat.getMessages(i).getRole().equals(i <= question ? "user" : "assistant")) {
+            if (chat.getMessages(i).getRole().equals(i <= lastUserIndex ? "user" : "assistant")) {
                 starts.add(i);
             }
         }
@@ -125,10 +125,13 @@ final class Truncation {
 
     /** The messages from {@code start} on, plus system messages and the last user message. */
     private static Chat from(Chat chat, int start) {
-        int question = lastUser(chat);
+        int lastUserIndex = lastUser(chat);
         return keeping(
                 chat,
-                i -> i >= start || i == question || chat.getMessages(i).getRole().equals("system"));
+                i ->
+                        i >= start
+                                || i == lastUserIndex
+                                || chat.getMessages(i).getRole().equals("system"));
     }
 
     /**

@@ -7,28 +7,26 @@ import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;
 
 /**
- * Parameters that clients know and this gateway cannot honour. Each is refused by name unless its
- * value asks for nothing; to ignore it in silence would change what the caller gets. What only
- * hints at how much to think, write or keep is taken, since many clients send it unasked.
+ * Well-known request parameters that the gateway does not support. Each is rejected by name unless
+ * its value is neutral, because ignoring it would silently change the result. Mere hints about
+ * reasoning effort, verbosity or storage are accepted, since many clients send them by default.
  */
 final class UnsupportedParameters {
     /**
      * One parameter.
      *
-     * @param name as in the request
-     * @param harmless whether a value asks for nothing beyond what is done anyway
+     * @param name its name in the request
+     * @param isNeutral tests whether a value leaves the behavior unchanged
      */
-    private record Parameter(String name, Predicate<JsonNode> harmless) {
+    private record Parameter(String name, Predicate<JsonNode> isNeutral) {
         boolean isActiveIn(JsonFields fields) {
             JsonNode value = fields.get(name);
-            return value != null && !harmless.test(value);
+            return value != null && !isNeutral.test(value);
         }
     }
 
-    /**
-     * Beside OpenAI's own, what vLLM and llama-server know, by which an answer would be another.
-     */
-    private static final List<Parameter> BOTH =
+    /** OpenAI, vLLM and llama-server parameters that would change the output of either endpoint. */
+    private static final List<Parameter> COMMON =
             List.of(
                     new Parameter("best_of", UnsupportedParameters::isOne),
                     new Parameter("use_beam_search", UnsupportedParameters::isFalse),
@@ -78,8 +76,8 @@ final class UnsupportedParameters {
                     .map(Parameter::name)
                     .toList();
 
-    /** Names of those that are refused wherever a model is to go on with a text. */
-    static final List<String> NAMES = BOTH.stream().map(Parameter::name).toList();
+    /** The parameters rejected by both chat and text completions. */
+    static final List<String> NAMES = COMMON.stream().map(Parameter::name).toList();
 
     private static final List<Parameter> CHAT =
             List.of(
@@ -110,44 +108,44 @@ final class UnsupportedParameters {
                     new Parameter("functions", UnsupportedParameters::isEmpty),
                     new Parameter("truncation", oneOf("auto", "disabled")));
 
-    /** What is taken and changes nothing, if it is of the right type. */
-    private static final List<Parameter> HINTS =
+    /** Parameters that are accepted and ignored if they have the right type. */
+    private static final List<Parameter> IGNORED =
             List.of(
                     new Parameter("reasoning_effort", JsonNode::isString),
                     new Parameter("verbosity", JsonNode::isString),
                     new Parameter("service_tier", JsonNode::isString),
                     new Parameter("store", JsonNode::isBoolean));
 
-    private static final List<Parameter> RESPONSES_HINTS =
+    private static final List<Parameter> RESPONSES_IGNORED =
             List.of(
-                    new Parameter("include", UnsupportedParameters::asksForNoChances),
+                    new Parameter("include", UnsupportedParameters::omitsLogprobs),
                     new Parameter("reasoning", JsonNode::isObject),
                     new Parameter("service_tier", JsonNode::isString));
 
     private UnsupportedParameters() {}
 
     /**
-     * The same for {@code /v1/responses}.
+     * Rejects the unsupported parameters of {@code /v1/responses}.
      *
-     * @return names of what is taken and changes nothing
+     * @return the names of the parameters that are accepted but ignored
      * @throws InvalidRequestException naming the parameter
      */
     static List<String> checkResponses(JsonFields fields) {
-        refuse(fields, RESPONSES);
-        return taken(fields, RESPONSES_HINTS);
+        reject(fields, RESPONSES);
+        return collectIgnored(fields, RESPONSES_IGNORED);
     }
 
     /**
-     * Refuses what cannot be honoured.
+     * Rejects the unsupported parameters of a chat or text completion.
      *
-     * @return names of what is taken and changes nothing
+     * @return the names of the parameters that are accepted but ignored
      * @throws InvalidRequestException naming the parameter
      */
     static List<String> check(JsonFields fields, boolean chat) {
-        refuse(fields, BOTH);
-        refuse(fields, chat ? CHAT : COMPLETION);
-        refuseSamplers(fields, "");
-        List<String> adjusted = taken(fields, HINTS);
+        reject(fields, COMMON);
+        reject(fields, chat ? CHAT : COMPLETION);
+        rejectSamplers(fields, "");
+        List<String> adjusted = collectIgnored(fields, IGNORED);
         for (Parameter variation : SAMPLER_VARIATIONS) {
             if (variation.isActiveIn(fields)) {
                 adjusted.add(variation.name());
@@ -161,26 +159,26 @@ final class UnsupportedParameters {
      *
      * @param prefix the path of {@code fields} in the request, for the error message
      */
-    static void refuseSamplers(JsonFields fields, String prefix) {
-        refuse(fields, SAMPLERS, prefix);
+    static void rejectSamplers(JsonFields fields, String prefix) {
+        reject(fields, SAMPLERS, prefix);
     }
 
-    private static List<String> taken(JsonFields fields, List<Parameter> hints) {
-        refuse(fields, hints);
-        List<String> taken = new ArrayList<>();
-        for (Parameter hint : hints) {
-            if (fields.has(hint.name())) {
-                taken.add(hint.name());
+    private static List<String> collectIgnored(JsonFields fields, List<Parameter> ignorable) {
+        reject(fields, ignorable);
+        List<String> ignored = new ArrayList<>();
+        for (Parameter parameter : ignorable) {
+            if (fields.has(parameter.name())) {
+                ignored.add(parameter.name());
             }
         }
-        return taken;
+        return ignored;
     }
 
-    private static void refuse(JsonFields fields, List<Parameter> parameters) {
-        refuse(fields, parameters, "");
+    private static void reject(JsonFields fields, List<Parameter> parameters) {
+        reject(fields, parameters, "");
     }
 
-    private static void refuse(JsonFields fields, List<Parameter> parameters, String prefix) {
+    private static void reject(JsonFields fields, List<Parameter> parameters, String prefix) {
         for (Parameter parameter : parameters) {
             if (parameter.isActiveIn(fields)) {
                 String name = prefix + parameter.name();
@@ -191,15 +189,18 @@ final class UnsupportedParameters {
     }
 
     private static Predicate<JsonNode> oneOf(String... values) {
-        List<String> harmless = List.of(values);
-        return v -> v.isString() && harmless.contains(v.stringValue());
+        List<String> neutralValues = List.of(values);
+        return v -> v.isString() && neutralValues.contains(v.stringValue());
     }
 
-    /** What else can be included is never there, but chances would be missed. */
-    private static boolean asksForNoChances(JsonNode include) {
+    /**
+     * Other {@code include} values name data that never exists here, but logprobs would be missed.
+     */
+    private static boolean omitsLogprobs(JsonNode include) {
         return include.isArray()
                 && include.values().stream()
-                        .noneMatch(one -> one.asString("").equals("message.output_text.logprobs"));
+                        .noneMatch(
+                                item -> item.asString("").equals("message.output_text.logprobs"));
     }
 
     private static boolean never(JsonNode value) {

@@ -7,21 +7,22 @@ import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.coordinator.page.WorkerPseudonyms;
 
 /**
- * Who may see how much of the pool: whoever shows a key sees what its members see, everybody else
- * what the operator lets visitors see.
+ * Decides how much of the pool a caller may see. Callers with an API key see what members see; all
+ * others see what the operator allows visitors.
  */
 record VisibilityPolicy(
-        ApiKeyAuthenticator doorkeeper, PageVisibility visitors, WorkerPseudonyms names) {
-    /** What the sender of a request may see, on pages that are open to all. */
-    PageVisibility sight(ServiceRequestContext context) {
-        return Callers.identify(doorkeeper, context)
+        ApiKeyAuthenticator authenticator,
+        PageVisibility visitorVisibility,
+        WorkerPseudonyms names) {
+    /** Returns the visibility for a request to a public endpoint. */
+    PageVisibility visibility(ServiceRequestContext context) {
+        return Callers.authenticate(authenticator, context)
                         instanceof ApiKeyAuthenticator.Result.Accepted(var caller)
-                ? sight(caller)
-                : visitors;
+                ? visibility(caller)
+                : visitorVisibility;
     }
 
-    /** What a caller may see. */
-    PageVisibility sight(Caller caller) {
-        return caller.keyed() ? PageVisibility.NAMES : visitors;
+    PageVisibility visibility(Caller caller) {
+        return caller.authenticated() ? PageVisibility.NAMES : visitorVisibility;
     }
 }

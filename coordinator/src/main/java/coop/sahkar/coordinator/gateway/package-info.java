@@ -1,6 +1,6 @@
 /**
- * The pool's front door: the OpenAI-compatible HTTP API and the gRPC services on one port. Both run
- * generations through one mechanism that draws a route, drives the head, and goes on with another
+ * The pool's API server: the OpenAI-compatible HTTP API and the gRPC services on one port. Both run
+ * generations through one mechanism that selects a route, drives the head, and resumes on another
  * route when a worker is lost.
  */
 @NullMarked

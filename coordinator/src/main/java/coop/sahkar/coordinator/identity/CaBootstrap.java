@@ -12,24 +12,27 @@ import java.security.KeyPair;
 import java.security.SecureRandom;
 import java.util.List;
 
-/** Makes a co-operative's authority and the certificate of its first coordinator. */
+/**
+ * Creates a co-operative's certificate authority (CA) and the certificate of its first coordinator.
+ */
 public final class CaBootstrap {
     private CaBootstrap() {}
 
     /**
-     * Makes both in the coordinator's data folder. Whoever has that folder can make members.
+     * Creates both in the coordinator's data directory. Anyone with access to that directory can
+     * issue certificates.
      *
      * @param coop the co-operative's name
      * @param id the coordinator's id
-     * @param hosts names and addresses that users reach the coordinator under
-     * @return the folder they are in
-     * @throws IdentityException in a sentence, if there is an authority already
+     * @param hosts the host names and addresses at which users reach the coordinator
+     * @return the folder that holds them
+     * @throws IdentityException if the folder already holds a certificate
      */
-    public static NodeFolder found(
-            Path data, String coop, String id, List<String> hosts, long nowMillis)
+    public static NodeFolder create(
+            Path dataDir, String coop, String id, List<String> hosts, long nowMillis)
             throws IdentityException {
         SecureRandom random = new SecureRandom();
-        NodeFolder folder = NodeFolder.in(data);
+        NodeFolder folder = NodeFolder.in(dataDir);
         if (folder.credentials().isPresent()) {
             throw new IdentityException(
                     "%s holds a certificate already, with which 'sahkar coordinator' runs; remove that folder only if nobody is to be let in with it any more"
@@ -46,7 +49,7 @@ public final class CaBootstrap {
         }
     }
 
-    /** A certificate with a new key. */
+    /** Issues a certificate for a new key pair. */
     static Credentials issue(
             CertificateAuthority authority, NodeName name, List<String> hosts, long nowMillis)
             throws GeneralSecurityException {

@@ -27,8 +27,8 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Who a coordinator is. Without a certificate in its data folder it is nobody in particular, and
- * everything is sent in the open.
+ * A coordinator's TLS identity. Without a certificate in its data directory, the coordinator is
+ * anonymous and all traffic is plaintext.
  */
 public final class CoordinatorIdentity implements AutoCloseable {
     private final NodeFolder folder;
@@ -49,13 +49,13 @@ public final class CoordinatorIdentity implements AutoCloseable {
     }
 
     /**
-     * Reads who the coordinator is.
+     * Loads the identity from the data directory.
      *
-     * @param id what it is called; its certificate must say the same
-     * @throws CoordinatorException in a sentence, if it is another's or cannot be read
+     * @param id the coordinator's id, which its certificate must match
+     * @throws CoordinatorException if the certificate belongs to another node or cannot be read
      */
-    public static CoordinatorIdentity read(Path data, String id, Time time) {
-        NodeFolder folder = NodeFolder.in(data);
+    public static CoordinatorIdentity read(Path dataDir, String id, Time time) {
+        NodeFolder folder = NodeFolder.in(dataDir);
         try {
             Credentials credentials = folder.credentials().orElse(null);
             if (credentials == null) {
@@ -75,38 +75,41 @@ public final class CoordinatorIdentity implements AutoCloseable {
         }
     }
 
-    /** How it speaks with others. */
+    /** Returns the transport for connections to other nodes: TLS or plaintext. */
     public Transport transport() {
         return tls == null ? Transport.OPEN : Transport.of(tls);
     }
 
-    /** What makes members; empty where its key is not. */
+    /** Returns the certificate authority (CA); empty if this coordinator lacks its key. */
     Optional<CertificateAuthority> authority() {
         return Optional.ofNullable(authority);
     }
 
-    /** The log is there: takes over who is revoked, and says once who this coordinator is. */
+    /**
+     * Keeps the revocation list in sync with the replicated log, and enrols this coordinator if
+     * necessary.
+     */
     public void attach(ReplicatedLog log) {
-        NodeTls own = tls;
-        if (own == null) {
+        NodeTls nodeTls = tls;
+        if (nodeTls == null) {
             return;
         }
-        Runnable revoked =
-                () -> own.revocations().replace(log.state().members().revoked().keySet());
-        log.onChange(revoked);
-        revoked.run();
-        enrol(log, own.self());
+        Runnable syncRevocations =
+                () -> nodeTls.revocations().replace(log.state().members().revoked().keySet());
+        log.onChange(syncRevocations);
+        syncRevocations.run();
+        enrol(log, nodeTls.self());
     }
 
     /**
-     * Sees from now on that the certificate stays in time.
+     * Starts renewing the certificate before it expires.
      *
-     * @param coordinators where all of them are reached, {@code host:port}
+     * @param coordinators the addresses of all coordinators, as {@code host:port}
      */
-    public void keepFresh(Supplier<List<String>> coordinators) {
-        NodeTls own = tls;
-        if (own != null) {
-            renewal = Renewal.start(own, old -> renewed(old, coordinators.get()), time);
+    public void startRenewal(Supplier<List<String>> coordinators) {
+        NodeTls nodeTls = tls;
+        if (nodeTls != null) {
+            renewal = Renewal.start(nodeTls, current -> renew(current, coordinators.get()), time);
         }
     }
 
@@ -134,17 +137,18 @@ public final class CoordinatorIdentity implements AutoCloseable {
         }
     }
 
-    private Credentials renewed(Credentials old, List<String> coordinators)
+    private Credentials renew(Credentials current, List<String> coordinators)
             throws IdentityException {
-        List<String> hosts = Hosts.of(old.certificate());
-        CertificateAuthority own = authority;
-        if (own == null) {
-            return new Joining(folder, time).renew(old, coordinators, hosts);
+        List<String> hosts = Hosts.of(current.certificate());
+        CertificateAuthority ca = authority;
+        if (ca == null) {
+            return new Joining(folder, time).renew(current, coordinators, hosts);
         }
         try {
-            Credentials fresh = CaBootstrap.issue(own, old.name(), hosts, time.unixMillis());
-            folder.keep(fresh, List.of());
-            return fresh;
+            Credentials renewedCredentials =
+                    CaBootstrap.issue(ca, current.name(), hosts, time.unixMillis());
+            folder.keep(renewedCredentials, List.of());
+            return renewedCredentials;
         } catch (GeneralSecurityException e) {
             throw new IdentityException(String.valueOf(e.getMessage()), e);
         }

@@ -51,25 +51,28 @@ import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
 /**
- * Makes certificates, tokens and revocations. Joining and renewing may be asked for by anybody:
- * both are bounded, and nothing is written to the log before a token, or a key, has been found
- * right.
+ * Issues certificates and join tokens, and revokes nodes. Join and renew calls are open to anyone,
+ * so their concurrency is limited and nothing is written to the log until the token or node key has
+ * been verified.
  */
 public final class MembershipService extends IdentityGrpc.IdentityImplBase {
-    /** Bytes of a request to join. */
+    /** The maximum size of a join request. */
     public static final int MAX_REQUEST_BYTES = 16 * 1024;
 
-    private static final int AT_ONCE = 8;
+    private static final int MAX_CONCURRENT_CALLS = 8;
 
-    /** Beside those: donors often start many machines at one time. */
-    private static final int WAITING = 64;
+    /**
+     * Calls that may wait in addition to the running ones; donors often start many machines at
+     * once.
+     */
+    private static final int MAX_QUEUED_CALLS = 64;
 
-    private static final int WAIT_MILLIS = 5_000;
+    private static final int QUEUE_TIMEOUT_MILLIS = 5_000;
     private static final int MAX_HOSTS = 16;
     private static final int MAX_HOST_CHARS = 253;
-    private static final int MAX_MINUTES = 60 * 24 * 30;
+    private static final int MAX_TOKEN_MINUTES = 60 * 24 * 30;
     private static final int KEY_BITS = 256;
-    private static final int SHOWN_KEY_BYTES = 8;
+    private static final int KEY_FINGERPRINT_BYTES = 8;
 
     private final CoordinatorIdentity identity;
     private final ReplicatedLog log;
@@ -78,11 +81,13 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
     private final SecureRandom random;
     private final long lifetimeMillis;
     private final Time time;
-    private final Semaphore free = new Semaphore(AT_ONCE);
-    private final Semaphore places = new Semaphore(AT_ONCE + WAITING);
+    private final Semaphore runPermits = new Semaphore(MAX_CONCURRENT_CALLS);
+    private final Semaphore queuePermits = new Semaphore(MAX_CONCURRENT_CALLS + MAX_QUEUED_CALLS);
 
     /**
-     * @param coordinators every gateway, host:port, as told to nodes
+     * Creates the service.
+     *
+     * @param coordinators the addresses of all gateways, as {@code host:port}, to send to nodes
      */
     public MembershipService(
             CoordinatorIdentity identity,
@@ -119,108 +124,108 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
     }
 
     @Override
-    public void join(CertificateRequest request, StreamObserver<CertificateReply> answer) {
-        bounded(
-                answer,
+    public void join(CertificateRequest request, StreamObserver<CertificateReply> observer) {
+        runLimited(
+                observer,
                 () -> {
                     if (request.getSecret().size() != JoinToken.SECRET_BYTES) {
-                        throw refused(Status.INVALID_ARGUMENT, "that is no token to join with");
+                        throw statusError(Status.INVALID_ARGUMENT, "that is no token to join with");
                     }
                     String hash =
                             HexFormat.of()
                                     .formatHex(JoinToken.hash(request.getSecret().toByteArray()));
-                    CertificateWish wish = wish(request);
-                    NodeRecord node = node(wish);
+                    CertificateWish csr = verifiedCsr(request);
+                    NodeRecord node = toNodeRecord(csr);
                     EnrolNode enrol = new EnrolNode(node, hash);
                     CertificateAuthority authority = authority();
-                    MembershipRules.problem(log.state().members(), enrol)
+                    MembershipRules.validate(log.state().members(), enrol)
                             .ifPresent(MembershipService::fail);
                     propose(enrol);
-                    return certificate(authority, node, wish);
+                    return issueCertificate(authority, node, csr);
                 });
     }
 
     @Override
-    public void renew(CertificateRequest request, StreamObserver<CertificateReply> answer) {
-        bounded(
-                answer,
+    public void renew(CertificateRequest request, StreamObserver<CertificateReply> observer) {
+        runLimited(
+                observer,
                 () -> {
-                    CertificateWish wish = wish(request);
-                    Role role = Role.fromWire(wish.getRole());
+                    CertificateWish csr = verifiedCsr(request);
+                    Role role = Role.fromWire(csr.getRole());
                     NodeRecord known =
-                            log.state().members().nodes().get(NodeRecord.key(role, wish.getId()));
+                            log.state().members().nodes().get(NodeRecord.key(role, csr.getId()));
                     if (known == null
                             || !known.nodeKey()
-                                    .equals(new Encoded(wish.getNodeKey().toByteArray()))) {
-                        throw refused(
+                                    .equals(new Encoded(csr.getNodeKey().toByteArray()))) {
+                        throw statusError(
                                 Status.UNAUTHENTICATED,
                                 "%s %s does not belong to the co-operative, or not any more: join with a token"
-                                        .formatted(role.word(), wish.getId()));
+                                        .formatted(role.word(), csr.getId()));
                     }
-                    return certificate(authority(), known, wish);
+                    return issueCertificate(authority(), known, csr);
                 });
     }
 
-    private NodeRecord node(CertificateWish wish) {
-        Role role = Role.fromWire(wish.getRole());
+    private NodeRecord toNodeRecord(CertificateWish csr) {
+        Role role = Role.fromWire(csr.getRole());
         NodeName name =
-                NodeName.of(
-                        authority().coop(), role, wish.getId(), wish.getNodeKey().toByteArray());
+                NodeName.of(authority().coop(), role, csr.getId(), csr.getNodeKey().toByteArray());
         return new NodeRecord(
                 role,
                 name.id(),
                 name.enrolment(),
-                new Encoded(wish.getNodeKey().toByteArray()),
+                new Encoded(csr.getNodeKey().toByteArray()),
                 unixMillis.getAsLong());
     }
 
     private CertificateAuthority authority() {
         return identity.authority()
                 .orElseThrow(() ->
-                        refused(
+                        statusError(
                                 Status.FAILED_PRECONDITION,
                                 "this coordinator does not have the key that makes certificates; ask the one where the co-operative was founded"));
     }
 
-    private static CertificateWish wish(CertificateRequest request) {
+    private static CertificateWish verifiedCsr(CertificateRequest request) {
         try {
             byte[] bytes = request.getWish().toByteArray();
-            CertificateWish wish = CertificateWish.parseFrom(bytes);
-            boolean hosts =
-                    wish.getHostsCount() <= MAX_HOSTS
-                            && wish.getHostsList().stream()
+            CertificateWish csr = CertificateWish.parseFrom(bytes);
+            boolean validHosts =
+                    csr.getHostsCount() <= MAX_HOSTS
+                            && csr.getHostsList().stream()
                                     .allMatch(h ->
                                             h.length() <= MAX_HOST_CHARS
                                                     && h.matches("[A-Za-z0-9.:-]+"))
-                            && (wish.getHostsCount() == 0
-                                    || Role.fromWire(wish.getRole()) == Role.COORDINATOR);
-            if (!hosts) {
-                throw refused(Status.INVALID_ARGUMENT, "a coordinator has at most 16 host names");
+                            && (csr.getHostsCount() == 0
+                                    || Role.fromWire(csr.getRole()) == Role.COORDINATOR);
+            if (!validHosts) {
+                throw statusError(
+                        Status.INVALID_ARGUMENT, "a coordinator has at most 16 host names");
             }
             if (!NodeKey.verifies(
-                    wish.getNodeKey().toByteArray(), bytes, request.getSignature().toByteArray())) {
-                throw refused(
+                    csr.getNodeKey().toByteArray(), bytes, request.getSignature().toByteArray())) {
+                throw statusError(
                         Status.INVALID_ARGUMENT, "the request is not signed with the node's key");
             }
-            return wish;
+            return csr;
         } catch (InvalidProtocolBufferException e) {
-            throw refused(Status.INVALID_ARGUMENT, "the request is garbled");
+            throw statusError(Status.INVALID_ARGUMENT, "the request is garbled");
         }
     }
 
-    private CertificateReply certificate(
-            CertificateAuthority authority, NodeRecord node, CertificateWish wish)
+    private CertificateReply issueCertificate(
+            CertificateAuthority authority, NodeRecord node, CertificateWish csr)
             throws GeneralSecurityException {
         NodeName name = new NodeName(authority.coop(), node.role(), node.id(), node.number());
-        X509Certificate made =
+        X509Certificate issued =
                 authority.issue(
                         name,
-                        tlsKey(wish.getTlsKey().toByteArray()),
-                        wish.getHostsList(),
+                        tlsKey(csr.getTlsKey().toByteArray()),
+                        csr.getHostsList(),
                         unixMillis.getAsLong(),
                         lifetimeMillis);
         return CertificateReply.newBuilder()
-                .addCertificates(encoded(made))
+                .addCertificates(encoded(issued))
                 .addCertificates(encoded(authority.certificate()))
                 .addAllCoordinators(coordinators.get())
                 .build();
@@ -235,24 +240,24 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
         PublicKey key = KeyFactory.getInstance("EC").generatePublic(new X509EncodedKeySpec(bytes));
         if (!(key instanceof ECPublicKey curve)
                 || curve.getParams().getOrder().bitLength() != KEY_BITS) {
-            throw refused(Status.INVALID_ARGUMENT, "a certificate is for a P-256 key");
+            throw statusError(Status.INVALID_ARGUMENT, "a certificate is for a P-256 key");
         }
         return key;
     }
 
-    /** A token, in one line, with which one worker joins. */
-    public String invitation(int minutes) {
+    /** Creates a one-line join token for a single worker. */
+    public String createJoinToken(int minutes) {
         X509Certificate authority = authority().certificate();
-        byte[] secret = issue(Role.WORKER, 1, minutes);
+        byte[] secret = issueSecret(Role.WORKER, 1, minutes);
         return JoinToken.of(coordinators.get(), authority, secret, Role.WORKER).text();
     }
 
-    /** Has a token written to the log, and returns its secret. */
-    private byte[] issue(Role role, int uses, int minutes) {
-        if (minutes < 1 || minutes > MAX_MINUTES) {
-            throw refused(
+    /** Records a join token in the log and returns its secret. */
+    private byte[] issueSecret(Role role, int uses, int minutes) {
+        if (minutes < 1 || minutes > MAX_TOKEN_MINUTES) {
+            throw statusError(
                     Status.INVALID_ARGUMENT,
-                    "a token lasts 1 to %d minutes".formatted(MAX_MINUTES));
+                    "a token lasts 1 to %d minutes".formatted(MAX_TOKEN_MINUTES));
         }
         byte[] secret = new byte[JoinToken.SECRET_BYTES];
         random.nextBytes(secret);
@@ -269,13 +274,15 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
     }
 
     @Override
-    public void issueToken(TokenRequest request, StreamObserver<TokenReply> answer) {
-        bounded(
-                answer,
+    public void issueToken(TokenRequest request, StreamObserver<TokenReply> observer) {
+        runLimited(
+                observer,
                 () -> {
-                    var _ = authority(); // a token that nobody honours helps nobody
+                    var _ =
+                            authority(); // fail early: without the CA key, the token could not be
+                                         // redeemed
                     byte[] secret =
-                            issue(
+                            issueSecret(
                                     Role.fromWire(request.getRole()),
                                     request.getUses(),
                                     request.getMinutes());
@@ -287,9 +294,9 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
     }
 
     @Override
-    public void revoke(NodeReference request, StreamObserver<RevokeReply> answer) {
-        bounded(
-                answer,
+    public void revoke(NodeReference request, StreamObserver<RevokeReply> observer) {
+        runLimited(
+                observer,
                 () -> {
                     long now = unixMillis.getAsLong();
                     propose(
@@ -303,15 +310,15 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
     }
 
     @Override
-    public void list(ListNodesRequest request, StreamObserver<ListNodesReply> answer) {
-        bounded(
-                answer,
+    public void list(ListNodesRequest request, StreamObserver<ListNodesReply> observer) {
+        runLimited(
+                observer,
                 () -> {
                     Membership members = log.state().members();
                     long now = unixMillis.getAsLong();
                     ListNodesReply.Builder reply =
                             ListNodesReply.newBuilder().setRevoked(members.revoked().size());
-                    members.nodes().values().forEach(node -> reply.addNodes(entry(node)));
+                    members.nodes().values().forEach(node -> reply.addNodes(toEntry(node)));
                     members.tokens().values().stream()
                             .filter(token -> token.expiresAtMillis() > now)
                             .forEach(token ->
@@ -324,12 +331,12 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                 });
     }
 
-    private static NodeEntry entry(NodeRecord node) {
+    private static NodeEntry toEntry(NodeRecord node) {
         byte[] hash = JoinToken.hash(node.nodeKey().bytes());
         return NodeEntry.newBuilder()
                 .setNode(NodeReference.newBuilder().setRole(node.role().toWire()).setId(node.id()))
                 .setJoinedAtMillis(node.joinedAtMillis())
-                .setKeyHash(ByteString.copyFrom(Arrays.copyOf(hash, SHOWN_KEY_BYTES)))
+                .setKeyHash(ByteString.copyFrom(Arrays.copyOf(hash, KEY_FINGERPRINT_BYTES)))
                 .build();
     }
 
@@ -337,7 +344,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
         try {
             log.propose(command).ifPresent(MembershipService::fail);
         } catch (LogUnavailableException e) {
-            throw refused(Status.UNAVAILABLE, String.valueOf(e.getMessage()));
+            throw statusError(Status.UNAVAILABLE, String.valueOf(e.getMessage()));
         }
     }
 
@@ -349,56 +356,56 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                     case STALE -> Status.ABORTED;
                     case FULL -> Status.RESOURCE_EXHAUSTED;
                 };
-        throw refused(status, refusal.message());
+        throw statusError(status, refusal.message());
     }
 
-    private static RuntimeException refused(Status status, String sentence) {
-        return status.withDescription(sentence).asRuntimeException();
+    private static RuntimeException statusError(Status status, String message) {
+        return status.withDescription(message).asRuntimeException();
     }
 
-    /** What a call comes to. */
+    /** The body of an RPC. */
     @FunctionalInterface
     private interface Work<A> {
         A run() throws GeneralSecurityException;
     }
 
-    private <A> void bounded(StreamObserver<A> answer, Work<A> work) {
-        if (!places.tryAcquire()) {
-            answer.onError(busy());
+    private <A> void runLimited(StreamObserver<A> observer, Work<A> work) {
+        if (!queuePermits.tryAcquire()) {
+            observer.onError(busy());
             return;
         }
         try {
-            inTurn(answer, work);
+            runWithPermit(observer, work);
         } finally {
-            places.release();
+            queuePermits.release();
         }
     }
 
-    private <A> void inTurn(StreamObserver<A> answer, Work<A> work) {
+    private <A> void runWithPermit(StreamObserver<A> observer, Work<A> work) {
         try {
-            if (!free.tryAcquire(time.stretch(WAIT_MILLIS), TimeUnit.MILLISECONDS)) {
-                answer.onError(busy());
+            if (!runPermits.tryAcquire(time.stretch(QUEUE_TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)) {
+                observer.onError(busy());
                 return;
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            answer.onError(busy());
+            observer.onError(busy());
             return;
         }
         try {
-            A said = work.run();
-            answer.onNext(said);
-            answer.onCompleted();
+            A reply = work.run();
+            observer.onNext(reply);
+            observer.onCompleted();
         } catch (GeneralSecurityException | IllegalArgumentException e) {
-            answer.onError(refused(Status.INVALID_ARGUMENT, String.valueOf(e.getMessage())));
+            observer.onError(statusError(Status.INVALID_ARGUMENT, String.valueOf(e.getMessage())));
         } catch (RuntimeException e) {
-            answer.onError(e);
+            observer.onError(e);
         } finally {
-            free.release();
+            runPermits.release();
         }
     }
 
     private static RuntimeException busy() {
-        return refused(Status.RESOURCE_EXHAUSTED, "too many ask at once; try again");
+        return statusError(Status.RESOURCE_EXHAUSTED, "too many ask at once; try again");
     }
 }

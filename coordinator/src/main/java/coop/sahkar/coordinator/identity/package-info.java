@@ -1,4 +1,7 @@
-/** The coordinator's part in who is who: its own certificate, and those it makes for others. */
+/**
+ * Node identity on the coordinator: its own certificate and the certificates it issues to other
+ * nodes.
+ */
 @NullMarked
 package coop.sahkar.coordinator.identity;
 

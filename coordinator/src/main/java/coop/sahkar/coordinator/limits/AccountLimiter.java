@@ -3,13 +3,16 @@ package coop.sahkar.coordinator.limits;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * The limits of accounts, the same whichever coordinator is asked. A request takes what it may need
- * before it begins, and settles what it has used when it is over.
+ * Enforces per-account rate limits consistently across coordinators. A request reserves its
+ * worst-case usage before it starts and settles its actual usage when it ends.
  */
 public interface AccountLimiter {
-    /** Takes what a request needs. Never fails: where nobody else can decide, who is asked does. */
-    CompletableFuture<LimitDecision> take(QuotaRequest wish);
+    /**
+     * Reserves quota for a request. Never fails: if the leader is unreachable, this coordinator
+     * decides.
+     */
+    CompletableFuture<LimitDecision> acquire(QuotaRequest request);
 
-    /** Says what a request came to; once for each that was granted. Does not wait. */
-    void settle(Settlement end);
+    /** Reports a request's actual usage. Call once per granted request. Does not block. */
+    void settle(Settlement settlement);
 }

@@ -4,92 +4,98 @@ import coop.sahkar.governance.Tier;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** What one account has used. Not thread-safe. */
+/** The rate limit counters of one account. Not thread-safe. */
 final class AccountWindow {
-    /** An answer that is not settled after this is taken for lost with its coordinator. */
-    static final long SESSION_MILLIS = 15 * 60_000;
+    /** A reservation that is not settled within this time is presumed lost with its coordinator. */
+    static final long RESERVATION_TTL_MILLIS = 15 * 60_000;
 
-    /** What waiting for one's own answers is worth trying again after. */
+    /** The retry delay for a request that exceeds the account's concurrency limit. */
     private static final long SESSION_RETRY_MILLIS = 1_000;
 
-    private record Reservation(QuotaRequest wish, long tokens, long atMillis) {}
+    private record Reservation(QuotaRequest request, long tokens, long atMillis) {}
 
     private final SlidingWindow requests = new SlidingWindow();
     private final SlidingWindow tokens = new SlidingWindow();
-    private final Map<String, Reservation> held = new LinkedHashMap<>();
+    private final Map<String, Reservation> reservations = new LinkedHashMap<>();
     private long day;
-    private long tokensOfDay;
+    private long dayTokens;
 
     AccountWindow(ClockReading now) {
         this.day = now.day();
     }
 
-    /** So much was used today at least, as was written down: by another leader, or before. */
-    void atLeast(long tokens, ClockReading now) {
-        forget(now);
-        tokensOfDay = Math.max(tokensOfDay, tokens);
+    /**
+     * Raises today's token count to at least the persisted value, which an earlier leader may have
+     * written.
+     */
+    void raiseDayUsageTo(long tokens, ClockReading now) {
+        expire(now);
+        dayTokens = Math.max(dayTokens, tokens);
     }
 
-    /** Takes what a request needs, or nothing. */
-    LimitDecision take(QuotaRequest wish, Tier tier, ClockReading now) {
-        forget(now);
-        if (held.containsKey(wish.id())) { // asked twice, as when the first answer was lost
-            return new LimitDecision.Granted(requests(tier, now), tokens(tier, now));
+    /** Reserves the request's quota against all limits, or nothing if any limit is exceeded. */
+    LimitDecision acquire(QuotaRequest request, Tier tier, ClockReading now) {
+        expire(now);
+        if (reservations.containsKey(request.id())) { // A retry, for example after a lost reply.
+            return new LimitDecision.Granted(requestBudget(tier, now), tokens(tier, now));
         }
         Limit limit = Limit.REQUESTS_PER_MINUTE;
-        long wait = room(requests, 1, tier.requestsPerMinute(), now);
-        long forTokens = room(tokens, wish.tokens(), tier.tokensPerMinute(), now);
-        if (forTokens > wait) {
+        long wait = waitMillis(requests, 1, tier.requestsPerMinute(), now);
+        long tokenWait = waitMillis(tokens, request.tokens(), tier.tokensPerMinute(), now);
+        if (tokenWait > wait) {
             limit = Limit.TOKENS_PER_MINUTE;
-            wait = forTokens;
+            wait = tokenWait;
         }
-        if (crowded(wish, tier) && wait < SESSION_RETRY_MILLIS) {
+        if (exceedsConcurrency(request, tier) && wait < SESSION_RETRY_MILLIS) {
             limit = Limit.CONCURRENT_SESSIONS;
             wait = SESSION_RETRY_MILLIS;
         }
-        if (spent(wish, tier) && wait < now.millisToMidnight()) {
+        if (exceedsDailyTokens(request, tier) && wait < now.millisToMidnight()) {
             limit = Limit.TOKENS_PER_DAY;
             wait = now.millisToMidnight();
         }
         if (wait > 0) {
-            return new LimitDecision.Refused(limit, wait, requests(tier, now), tokens(tier, now));
+            return new LimitDecision.Refused(
+                    limit, wait, requestBudget(tier, now), tokens(tier, now));
         }
-        note(wish, now);
-        return new LimitDecision.Granted(requests(tier, now), tokens(tier, now));
+        recordGrant(request, now);
+        return new LimitDecision.Granted(requestBudget(tier, now), tokens(tier, now));
     }
 
-    /** Counts what somebody else has granted. */
-    void note(QuotaRequest wish, ClockReading now) {
-        forget(now);
+    /** Counts a granted request without checking limits, such as one that the leader granted. */
+    void recordGrant(QuotaRequest request, ClockReading now) {
+        expire(now);
         requests.add(1, now.millis());
-        tokens.add(wish.tokens(), now.millis());
-        tokensOfDay += wish.tokens();
-        held.put(wish.id(), new Reservation(wish, wish.tokens(), now.millis()));
+        tokens.add(request.tokens(), now.millis());
+        dayTokens += request.tokens();
+        reservations.put(request.id(), new Reservation(request, request.tokens(), now.millis()));
     }
 
-    /** Puts what was really used in the place of what was taken. */
-    void settle(Settlement end, ClockReading now) {
-        forget(now);
-        Reservation taken = held.remove(end.id());
-        long before = taken == null ? 0 : taken.tokens();
-        long more = end.tokens() - before;
-        tokensOfDay = Math.max(0, tokensOfDay + more);
-        if (more > 0) {
-            tokens.add(more, now.millis());
-        } else if (taken != null) {
-            tokens.takeBack(-more, taken.atMillis(), now.millis());
+    /** Replaces the reserved amount with the actual usage. */
+    void settle(Settlement settlement, ClockReading now) {
+        expire(now);
+        Reservation reservation = reservations.remove(settlement.id());
+        long reserved = reservation == null ? 0 : reservation.tokens();
+        long delta = settlement.tokens() - reserved;
+        dayTokens = Math.max(0, dayTokens + delta);
+        if (delta > 0) {
+            tokens.add(delta, now.millis());
+        } else if (reservation != null) {
+            tokens.refund(-delta, reservation.atMillis(), now.millis());
         }
-        if (taken != null && !end.counts()) {
-            requests.takeBack(1, taken.atMillis(), now.millis());
-        } else if (taken == null && end.counts()) { // another coordinator let it in by itself
+        if (reservation != null && !settlement.countsAsRequest()) {
+            requests.refund(1, reservation.atMillis(), now.millis());
+        } else if (reservation == null
+                && settlement
+                        .countsAsRequest()) { // Another coordinator admitted the request locally.
             requests.add(1, now.millis());
         }
     }
 
-    /** Answers under way. */
+    /** Returns the number of generations in progress. */
     int sessions(ClockReading now) {
-        forget(now);
-        return held.values().stream().mapToInt(h -> h.wish().sessions()).sum();
+        expire(now);
+        return reservations.values().stream().mapToInt(r -> r.request().sessions()).sum();
     }
 
     long requestsThisMinute(ClockReading now) {
@@ -100,73 +106,77 @@ final class AccountWindow {
         return tokens.used(now.millis());
     }
 
-    /** Without what is held for answers under way. */
+    /** Returns today's tokens, excluding those reserved for generations in progress. */
     long tokensToday(ClockReading now) {
-        forget(now);
-        return Math.max(0, tokensOfDay - heldTokens());
+        expire(now);
+        return Math.max(0, dayTokens - reservedTokens());
     }
 
-    /** Whether it need not be remembered. */
-    boolean idle(ClockReading now) {
-        forget(now);
-        return held.isEmpty()
-                && tokensOfDay == 0
+    /** True if there is no usage to remember, so that the window can be evicted. */
+    boolean isIdle(ClockReading now) {
+        expire(now);
+        return reservations.isEmpty()
+                && dayTokens == 0
                 && requests.used(now.millis()) == 0
                 && tokens.used(now.millis()) == 0;
     }
 
-    /** Whoever wants more than the limit itself gets it when nothing else is used. */
-    private static long room(SlidingWindow window, long wanted, long limit, ClockReading now) {
+    /**
+     * Returns the wait until the amount fits. An amount above the limit itself is granted once the
+     * window is empty.
+     */
+    private static long waitMillis(
+            SlidingWindow window, long requested, long limit, ClockReading now) {
         return limit == 0
                 ? 0
-                : window.millisUntilAtMost(limit - Math.min(wanted, limit), now.millis());
+                : window.millisUntilAtMost(limit - Math.min(requested, limit), now.millis());
     }
 
-    private boolean spent(QuotaRequest wish, Tier tier) {
+    private boolean exceedsDailyTokens(QuotaRequest request, Tier tier) {
         long limit = tier.tokensPerDay();
-        return limit > 0 && tokensOfDay > limit - Math.min(wish.tokens(), limit);
+        return limit > 0 && dayTokens > limit - Math.min(request.tokens(), limit);
     }
 
-    private boolean crowded(QuotaRequest wish, Tier tier) {
+    private boolean exceedsConcurrency(QuotaRequest request, Tier tier) {
         int limit = tier.concurrentSessions();
-        int running = held.values().stream().mapToInt(h -> h.wish().sessions()).sum();
+        int running = reservations.values().stream().mapToInt(r -> r.request().sessions()).sum();
         return limit > 0
-                && wish.sessions() > 0
-                && running > limit - Math.min(wish.sessions(), limit);
+                && request.sessions() > 0
+                && running > limit - Math.min(request.sessions(), limit);
     }
 
-    private Budget requests(Tier tier, ClockReading now) {
+    private Budget requestBudget(Tier tier, ClockReading now) {
         return budget(requests, tier.requestsPerMinute(), now);
     }
 
     private Budget tokens(Tier tier, ClockReading now) {
-        Budget minute = budget(tokens, tier.tokensPerMinute(), now);
+        Budget minuteBudget = budget(tokens, tier.tokensPerMinute(), now);
         if (tier.tokensPerDay() == 0) {
-            return minute;
+            return minuteBudget;
         }
-        long left = Math.max(0, tier.tokensPerDay() - tokensOfDay);
-        return minute.limited() && minute.remaining() <= left
-                ? minute
-                : new Budget(tier.tokensPerDay(), left, now.millisToMidnight());
+        long remaining = Math.max(0, tier.tokensPerDay() - dayTokens);
+        return minuteBudget.isLimited() && minuteBudget.remaining() <= remaining
+                ? minuteBudget
+                : new Budget(tier.tokensPerDay(), remaining, now.millisToMidnight());
     }
 
     private static Budget budget(SlidingWindow window, long limit, ClockReading now) {
         if (limit == 0) {
             return Budget.NONE;
         }
-        long left = Math.max(0, limit - window.used(now.millis()));
-        return new Budget(limit, left, window.millisUntilAtMost(0, now.millis()));
+        long remaining = Math.max(0, limit - window.used(now.millis()));
+        return new Budget(limit, remaining, window.millisUntilAtMost(0, now.millis()));
     }
 
-    private long heldTokens() {
-        return held.values().stream().mapToLong(Reservation::tokens).sum();
+    private long reservedTokens() {
+        return reservations.values().stream().mapToLong(Reservation::tokens).sum();
     }
 
-    private void forget(ClockReading now) {
-        if (now.day() > day) { // a clock that is set back begins no new day
+    private void expire(ClockReading now) {
+        if (now.day() > day) { // Setting the clock back does not start a new day.
             day = now.day();
-            tokensOfDay = heldTokens();
+            dayTokens = reservedTokens();
         }
-        held.values().removeIf(h -> now.millis() - h.atMillis() >= SESSION_MILLIS);
+        reservations.values().removeIf(r -> now.millis() - r.atMillis() >= RESERVATION_TTL_MILLIS);
     }
 }

@@ -6,56 +6,62 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.function.ToLongFunction;
 
-/** What all accounts have used, for a bounded number of them. Not thread-safe. */
+/** The rate limit counters of all accounts, in a bounded LRU map. Not thread-safe. */
 final class AccountWindows {
-    /** Accounts remembered; whoever was silent longest gives way. */
+    /** Beyond this size, the least recently used account is evicted. */
     static final int MAX_ACCOUNTS = 16_384;
 
-    /** Of how many at most it is looked, at each new one, whether they can be forgotten. */
-    private static final int SWEEP = 4;
+    /** The maximum number of entries checked for eviction on each insertion. */
+    private static final int MAX_SWEEP = 4;
 
     private final Map<String, AccountWindow> windows = new LinkedHashMap<>(16, 0.75f, true);
 
     /**
-     * Takes what a request needs, or nothing.
+     * Reserves the request's quota against all limits, or nothing if any limit is exceeded.
      *
-     * @param tokensToday what an account has used today, as far as that was written down
+     * @param persistedDayTokens returns an account's persisted token usage for today
      */
-    LimitDecision take(
-            QuotaRequest wish, Tier tier, ClockReading now, ToLongFunction<String> tokensToday) {
-        return of(wish.account(), now, tokensToday).take(wish, tier, now);
+    LimitDecision acquire(
+            QuotaRequest request,
+            Tier tier,
+            ClockReading now,
+            ToLongFunction<String> persistedDayTokens) {
+        return windowFor(request.account(), now, persistedDayTokens).acquire(request, tier, now);
     }
 
-    /** Counts what somebody else has granted. */
-    void note(QuotaRequest wish, ClockReading now, ToLongFunction<String> tokensToday) {
-        of(wish.account(), now, tokensToday).note(wish, now);
+    /** Counts a request that another coordinator granted. */
+    void recordGrant(
+            QuotaRequest request, ClockReading now, ToLongFunction<String> persistedDayTokens) {
+        windowFor(request.account(), now, persistedDayTokens).recordGrant(request, now);
     }
 
-    /** Puts what was really used in the place of what was taken. */
-    void settle(Settlement end, ClockReading now, ToLongFunction<String> tokensToday) {
-        of(end.account(), now, tokensToday).settle(end, now);
+    /** Replaces the reserved amount with the actual usage. */
+    void settle(
+            Settlement settlement, ClockReading now, ToLongFunction<String> persistedDayTokens) {
+        windowFor(settlement.account(), now, persistedDayTokens).settle(settlement, now);
     }
 
-    /** Everybody who is remembered. */
+    /** Returns the windows of all tracked accounts, by account id. */
     Map<String, AccountWindow> all() {
         return windows;
     }
 
-    private AccountWindow of(String account, ClockReading now, ToLongFunction<String> tokensToday) {
-        AccountWindow known = windows.get(account);
-        if (known == null) {
-            makeRoom(now);
-            known = new AccountWindow(now);
-            windows.put(account, known);
+    private AccountWindow windowFor(
+            String account, ClockReading now, ToLongFunction<String> persistedDayTokens) {
+        AccountWindow window = windows.get(account);
+        if (window == null) {
+            evict(now);
+            window = new AccountWindow(now);
+            windows.put(account, window);
         }
-        known.atLeast(tokensToday.applyAsLong(account), now);
-        return known;
+        window.raiseDayUsageTo(persistedDayTokens.applyAsLong(account), now);
+        return window;
     }
 
-    private void makeRoom(ClockReading now) {
+    private void evict(ClockReading now) {
         Iterator<AccountWindow> eldest = windows.values().iterator();
-        for (int i = 0; i < SWEEP && eldest.hasNext(); i++) {
-            if (eldest.next().idle(now) || windows.size() >= MAX_ACCOUNTS) {
+        for (int i = 0; i < MAX_SWEEP && eldest.hasNext(); i++) {
+            if (eldest.next().isIdle(now) || windows.size() >= MAX_ACCOUNTS) {
                 eldest.remove();
             }
         }

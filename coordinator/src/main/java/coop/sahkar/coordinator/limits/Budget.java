@@ -1,18 +1,17 @@
 package coop.sahkar.coordinator.limits;
 
 /**
- * What is left of one limit.
+ * The remaining quota under one limit.
  *
- * @param limit what is allowed; 0: as much as one likes
- * @param remaining what is left of it
- * @param resetMillis in how long all of it will be there again
+ * @param limit the limit; 0 means unlimited
+ * @param remaining the quota left
+ * @param resetMillis the time until the full quota is available again
  */
 public record Budget(long limit, long remaining, long resetMillis) {
     /** No limit. */
     public static final Budget NONE = new Budget(0, 0, 0);
 
-    /** Whether there is a limit. */
-    public boolean limited() {
+    public boolean isLimited() {
         return limit > 0;
     }
 }

@@ -1,20 +1,21 @@
 package coop.sahkar.coordinator.limits;
 
 /**
- * A time, by two clocks: minutes are counted by one that nobody sets, days by the calendar.
+ * One instant on two clocks: per-minute limits use the monotonic clock, daily limits the wall
+ * clock.
  *
- * @param millis by a clock that only goes forward
+ * @param millis monotonic time
  * @param unixMillis Unix time
  */
 record ClockReading(long millis, long unixMillis) {
     private static final long DAY_MILLIS = 24L * 60 * 60 * 1000;
 
-    /** Days since 1970, UTC. */
+    /** Returns the epoch day (UTC). */
     long day() {
         return Math.floorDiv(unixMillis, DAY_MILLIS);
     }
 
-    /** Until midnight, UTC. */
+    /** Returns the time until midnight UTC. */
     long millisToMidnight() {
         return DAY_MILLIS - Math.floorMod(unixMillis, DAY_MILLIS);
     }

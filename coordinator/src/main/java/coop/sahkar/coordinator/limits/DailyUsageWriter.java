@@ -14,12 +14,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes down, while this coordinator leads, what accounts with a limit per day have used of it.
- * Losing a coordinator costs what was counted since it last did. Callers without a key are left
- * out: their addresses are kept on no disk.
+ * While this coordinator is the leader, periodically writes to the replicated log the usage of
+ * accounts that have a daily limit. A crash loses the usage counted since the last write. Anonymous
+ * callers are skipped, so that their addresses are never stored on disk.
  */
 public final class DailyUsageWriter implements AutoCloseable {
-    /** How much of a day's usage may be forgotten with a coordinator. */
+    /** The write interval, which bounds the usage lost when the leader crashes. */
     public static final int INTERVAL_MILLIS = 15_000;
 
     private static final int CLOSE_SECONDS = 10;
@@ -27,57 +27,58 @@ public final class DailyUsageWriter implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(DailyUsageWriter.class);
 
     private final ReplicatedLog log;
-    private final LocalAccountLimiter own;
+    private final LocalAccountLimiter local;
     private final ScheduledExecutorService timer;
 
-    public DailyUsageWriter(ReplicatedLog log, LocalAccountLimiter own, Time time) {
+    public DailyUsageWriter(ReplicatedLog log, LocalAccountLimiter local, Time time) {
         this.log = log;
-        this.own = own;
+        this.local = local;
         this.timer = time.newScheduler("day-usage");
     }
 
-    /** Begins. */
+    /** Starts the periodic writes. */
     public void start() {
         var _ =
                 timer.scheduleWithFixedDelay(
-                        this::note, INTERVAL_MILLIS, INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+                        this::flush, INTERVAL_MILLIS, INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
     }
 
-    /** Writes down what is new, if anything is. */
-    void note() {
+    /** Persists the usage that changed since the last write, if any. */
+    void flush() {
         try {
-            SortedMap<String, Long> news = log.leads() ? news() : new TreeMap<>();
-            if (!news.isEmpty()) {
-                log.propose(new RecordDayUsage(new DailyUsage(own.day(), news)))
+            SortedMap<String, Long> changed = log.isLeader() ? changedUsage() : new TreeMap<>();
+            if (!changed.isEmpty()) {
+                log.propose(new RecordDayUsage(new DailyUsage(local.day(), changed)))
                         .ifPresent(refusal -> LOG.warn("{}", refusal.message()));
             }
-        } catch (LogUnavailableException later) {
-            LOG.debug("the day's usage is written down later", later);
-        } catch (RuntimeException bug) {
-            LOG.error("the day's usage could not be written down", bug);
+        } catch (LogUnavailableException e) {
+            LOG.debug("the day's usage is written down later", e);
+        } catch (RuntimeException e) {
+            LOG.error("the day's usage could not be written down", e);
         }
     }
 
-    private SortedMap<String, Long> news() {
-        AccountRegistry book = log.state().accounts();
-        SortedMap<String, Long> news = new TreeMap<>();
-        long day = own.day();
-        for (UsageSnapshot used : own.used()) {
-            boolean counts =
-                    book.accounts().containsKey(used.account())
-                            && book.tierOf(used.account()).tokensPerDay() > 0;
-            if (counts && used.tokensToday() > book.dayUsage().tokens(used.account(), day)) {
-                news.put(used.account(), used.tokensToday());
+    private SortedMap<String, Long> changedUsage() {
+        AccountRegistry registry = log.state().accounts();
+        SortedMap<String, Long> changed = new TreeMap<>();
+        long day = local.day();
+        for (UsageSnapshot usage : local.usage()) {
+            boolean hasDailyLimit =
+                    registry.accounts().containsKey(usage.account())
+                            && registry.tierOf(usage.account()).tokensPerDay() > 0;
+            if (hasDailyLimit
+                    && usage.tokensToday() > registry.dayUsage().tokens(usage.account(), day)) {
+                changed.put(usage.account(), usage.tokensToday());
             }
         }
-        return news;
+        return changed;
     }
 
     /** Writes the remaining usage. The wait is bounded, because the quorum may be gone. */
     @Override
     public void close() {
         if (!timer.isShutdown()) {
-            timer.execute(this::note);
+            timer.execute(this::flush);
         }
         timer.shutdown();
         try {

@@ -1,24 +1,24 @@
 package coop.sahkar.coordinator.limits;
 
-/** The limits that a request can run into. */
+/** The kinds of per-account limit that a request can exceed. */
 public enum Limit {
-    /** Requests in any minute. */
+    /** Requests in a sliding one-minute window. */
     REQUESTS_PER_MINUTE("requests per minute"),
-    /** Tokens in any minute. */
+    /** Tokens in a sliding one-minute window. */
     TOKENS_PER_MINUTE("tokens per minute"),
     /** Tokens from midnight to midnight (UTC). */
     TOKENS_PER_DAY("tokens per day"),
-    /** Answers under way at once. */
+    /** Generations in progress at the same time. */
     CONCURRENT_SESSIONS("answers at once");
 
-    private final String words;
+    private final String label;
 
-    Limit(String words) {
-        this.words = words;
+    Limit(String label) {
+        this.label = label;
     }
 
-    /** What is counted, for people. */
-    public String words() {
-        return words;
+    /** Returns the limit's unit as shown in error messages. */
+    public String label() {
+        return label;
     }
 }

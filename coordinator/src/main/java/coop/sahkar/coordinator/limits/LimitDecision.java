@@ -1,22 +1,23 @@
 package coop.sahkar.coordinator.limits;
 
-/** Whether a request may go on. */
+/** The result of checking a request against its account's limits. */
 public sealed interface LimitDecision {
-    /** Requests left. */
+    /** Returns the remaining request quota. */
     Budget requests();
 
-    /** Tokens left, of the tighter of both limits. */
+    /** Returns the remaining token quota under the tighter of the per-minute and daily limits. */
     Budget tokens();
 
-    /** What it needs is taken, until it is settled. */
+    /** The request may proceed; its quota is reserved until it is settled. */
     record Granted(Budget requests, Budget tokens) implements LimitDecision {}
 
     /**
-     * It may not, and nothing is taken.
+     * The request is rejected and nothing is reserved.
      *
-     * @param limit what forbids it; of several the one that does longest
-     * @param retryMillis when it may, if nobody else of the account comes first
+     * @param limit the exceeded limit; of several, the one with the longest wait
+     * @param retryAfterMillis the time until a retry succeeds, unless the account uses the quota
+     *     first
      */
-    record Refused(Limit limit, long retryMillis, Budget requests, Budget tokens)
+    record Refused(Limit limit, long retryAfterMillis, Budget requests, Budget tokens)
             implements LimitDecision {}
 }

@@ -8,9 +8,9 @@ import java.util.function.LongSupplier;
 import java.util.function.ToLongFunction;
 
 /**
- * Limits as this coordinator counts them: soft state. Losing it, as when another leads from now on,
- * costs what was counted of the last minute, and of the day what {@link DailyUsageWriter} had not
- * written down. Thread-safe.
+ * Enforces account limits from this coordinator's in-memory counters (soft state). Losing them, as
+ * in a leader change, loses the last minute's counts and the daily usage that {@link
+ * DailyUsageWriter} had not yet persisted. Thread-safe.
  */
 public final class LocalAccountLimiter implements AccountLimiter {
     private final PoolView pool;
@@ -19,8 +19,10 @@ public final class LocalAccountLimiter implements AccountLimiter {
     private final AccountWindows windows = new AccountWindows();
 
     /**
-     * @param pool has the accounts and the limits of their tiers
-     * @param monotonicMillis a clock that nobody sets
+     * Creates a limiter with empty counters.
+     *
+     * @param pool provides the accounts and their tier limits
+     * @param monotonicMillis a monotonic clock
      * @param unixMillis Unix time
      */
     public LocalAccountLimiter(
@@ -31,50 +33,57 @@ public final class LocalAccountLimiter implements AccountLimiter {
     }
 
     @Override
-    public CompletableFuture<LimitDecision> take(QuotaRequest wish) {
-        return CompletableFuture.completedFuture(decide(wish));
+    public CompletableFuture<LimitDecision> acquire(QuotaRequest request) {
+        return CompletableFuture.completedFuture(decide(request));
     }
 
-    /** The same, at once. */
-    public synchronized LimitDecision decide(QuotaRequest wish) {
+    /** Synchronously reserves quota for a request, or refuses it. */
+    public synchronized LimitDecision decide(QuotaRequest request) {
         ClockReading now = now();
-        return windows.take(wish, pool.state().accounts().tierOf(wish.account()), now, before(now));
+        return windows.acquire(
+                request,
+                pool.state().accounts().tierOf(request.account()),
+                now,
+                persistedDayTokens(now));
     }
 
     @Override
-    public synchronized void settle(Settlement end) {
+    public synchronized void settle(Settlement settlement) {
         ClockReading now = now();
-        windows.settle(end, now, before(now));
+        windows.settle(settlement, now, persistedDayTokens(now));
     }
 
-    /** Counts what the leader has granted, so as to know it should it be lost. */
-    synchronized void note(QuotaRequest wish) {
+    /**
+     * Counts a request that the leader granted, so that local counts are usable if the leader
+     * fails.
+     */
+    synchronized void recordGrant(QuotaRequest request) {
         ClockReading now = now();
-        windows.note(wish, now, before(now));
+        windows.recordGrant(request, now, persistedDayTokens(now));
     }
 
-    /** What is remembered, the account heard of last at the end. */
-    public synchronized List<UsageSnapshot> used() {
+    /** Returns the usage of all tracked accounts, least recently active first. */
+    public synchronized List<UsageSnapshot> usage() {
         ClockReading now = now();
-        List<UsageSnapshot> used = new ArrayList<>();
+        List<UsageSnapshot> usage = new ArrayList<>();
         windows.all()
                 .forEach((account, window) ->
-                        used.add(
+                        usage.add(
                                 new UsageSnapshot(
                                         account,
                                         window.requestsThisMinute(now),
                                         window.tokensThisMinute(now),
                                         window.tokensToday(now),
                                         window.sessions(now))));
-        return used;
+        return usage;
     }
 
-    /** Days since 1970, UTC. */
+    /** Returns the current epoch day (UTC). */
     long day() {
         return now().day();
     }
 
-    private ToLongFunction<String> before(ClockReading now) {
+    private ToLongFunction<String> persistedDayTokens(ClockReading now) {
         return account -> pool.state().accounts().dayUsage().tokens(account, now.day());
     }
 

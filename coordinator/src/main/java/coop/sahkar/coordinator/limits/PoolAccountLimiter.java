@@ -5,53 +5,53 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Limits of the whole pool: the leader counts, every other coordinator asks it. While there is no
- * leader, or it does not answer, a coordinator falls back to what it has seen itself: then an
- * account may at worst have its limit at each coordinator, until there is a leader again.
+ * Enforces account limits pool-wide: the leader keeps the counters and the other coordinators ask
+ * it. While there is no leader or it does not respond, each coordinator falls back to its local
+ * counters, so at worst an account gets its full limit at every coordinator.
  */
 public final class PoolAccountLimiter implements AccountLimiter {
-    /** The way to the leader. */
+    /** Forwards limit calls to the Raft leader. */
     public interface LeaderClient {
-        /** What the leader says; empty if none was reached in time. Never fails. */
-        CompletableFuture<Optional<LimitDecision>> take(QuotaRequest wish);
+        /** Returns the leader's decision, or empty on timeout or without a leader. Never fails. */
+        CompletableFuture<Optional<LimitDecision>> acquire(QuotaRequest request);
 
-        /** Tells the leader, if there is one. Does not wait. */
-        void settle(Settlement end);
+        /** Reports actual usage to the leader, if there is one. Does not block. */
+        void settle(Settlement settlement);
     }
 
     private final ReplicatedLog log;
-    private final LocalAccountLimiter own;
+    private final LocalAccountLimiter local;
     private final LeaderClient leader;
 
-    public PoolAccountLimiter(ReplicatedLog log, LocalAccountLimiter own, LeaderClient leader) {
+    public PoolAccountLimiter(ReplicatedLog log, LocalAccountLimiter local, LeaderClient leader) {
         this.log = log;
-        this.own = own;
+        this.local = local;
         this.leader = leader;
     }
 
     @Override
-    public CompletableFuture<LimitDecision> take(QuotaRequest wish) {
-        if (log.leads() || log.leaderId().isEmpty()) {
-            return own.take(wish);
+    public CompletableFuture<LimitDecision> acquire(QuotaRequest request) {
+        if (log.isLeader() || log.leaderId().isEmpty()) {
+            return local.acquire(request);
         }
-        return leader.take(wish)
-                .thenApply(said ->
-                        said.map(verdict -> noted(wish, verdict))
-                                .orElseGet(() -> own.decide(wish)));
+        return leader.acquire(request)
+                .thenApply(reply ->
+                        reply.map(decision -> recordIfGranted(request, decision))
+                                .orElseGet(() -> local.decide(request)));
     }
 
-    private LimitDecision noted(QuotaRequest wish, LimitDecision verdict) {
-        if (verdict instanceof LimitDecision.Granted) {
-            own.note(wish);
+    private LimitDecision recordIfGranted(QuotaRequest request, LimitDecision decision) {
+        if (decision instanceof LimitDecision.Granted) {
+            local.recordGrant(request);
         }
-        return verdict;
+        return decision;
     }
 
     @Override
-    public void settle(Settlement end) {
-        own.settle(end);
-        if (!log.leads() && !log.leaderId().isEmpty()) {
-            leader.settle(end);
+    public void settle(Settlement settlement) {
+        local.settle(settlement);
+        if (!log.isLeader() && !log.leaderId().isEmpty()) {
+            leader.settle(settlement);
         }
     }
 }

@@ -1,11 +1,12 @@
 package coop.sahkar.coordinator.limits;
 
 /**
- * What a request came to.
+ * The actual usage of a finished request.
  *
- * @param id as in its {@link QuotaRequest}
- * @param account as there
- * @param counts false if it failed through no fault of the caller: then it was no request
- * @param tokens of prompt and answers
+ * @param id the id of its {@link QuotaRequest}
+ * @param account the account of its {@link QuotaRequest}
+ * @param countsAsRequest false if it failed through no fault of the caller and does not count
+ *     against the request limit
+ * @param tokens prompt and completion tokens
  */
-public record Settlement(String id, String account, boolean counts, long tokens) {}
+public record Settlement(String id, String account, boolean countsAsRequest, long tokens) {}

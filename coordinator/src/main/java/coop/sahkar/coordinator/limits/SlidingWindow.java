@@ -4,88 +4,86 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 
 /**
- * Counts what was used in the last minute, in slices: what came in a slice leaves with its end, so
- * that in no 60 seconds more passes than is allowed, and at most a slice later than it could. Not
- * thread-safe.
+ * A bucketed one-minute sliding window counter. Counts expire a minute after the end of their
+ * bucket, so the limit holds in every 60-second interval and quota is freed at most one bucket
+ * late. Not thread-safe.
  */
 final class SlidingWindow {
-    /** What the window looks back on. */
-    static final int SPAN_MILLIS = 60_000;
+    static final int WINDOW_MILLIS = 60_000;
 
-    /** Half a second late in sixty is under one part in a hundred. */
-    static final int SLICE_MILLIS = 500;
+    /** Keeps the error below 1% of the window. */
+    static final int BUCKET_MILLIS = 500;
 
     private static final class Bucket {
-        final long number;
+        final long index;
         long count;
 
-        Bucket(long number) {
-            this.number = number;
+        Bucket(long index) {
+            this.index = index;
         }
 
-        /** When it is no longer in the window. */
-        long endMillis() {
-            return (number + 1) * SLICE_MILLIS + SPAN_MILLIS;
+        long expiresAtMillis() {
+            return (index + 1) * BUCKET_MILLIS + WINDOW_MILLIS;
         }
     }
 
-    private final Deque<Bucket> slices = new ArrayDeque<>();
+    private final Deque<Bucket> buckets = new ArrayDeque<>();
     private long total;
 
-    /** Counts something; a count of 0 or less changes nothing. */
+    /** Adds to the count; ignores values of 0 or less. */
     void add(long count, long nowMillis) {
-        forget(nowMillis);
+        expire(nowMillis);
         if (count <= 0) {
             return;
         }
-        long number = Math.floorDiv(nowMillis, SLICE_MILLIS);
-        Bucket last = slices.peekLast();
-        if (last == null || last.number < number) {
-            last = new Bucket(number);
-            slices.addLast(last);
+        long index = Math.floorDiv(nowMillis, BUCKET_MILLIS);
+        Bucket last = buckets.peekLast();
+        if (last == null || last.index < index) {
+            last = new Bucket(index);
+            buckets.addLast(last);
         }
         last.count += count;
         total += count;
     }
 
-    /** Takes back what was counted at a time, unless that is past. */
-    void takeBack(long count, long countedMillis, long nowMillis) {
-        forget(nowMillis);
-        long number = Math.floorDiv(countedMillis, SLICE_MILLIS);
-        for (Bucket slice : slices) {
-            if (slice.number == number) {
-                long back = Math.clamp(count, 0, slice.count);
-                slice.count -= back;
-                total -= back;
+    /** Subtracts an amount from the bucket it was added to, unless that bucket has expired. */
+    void refund(long count, long addedAtMillis, long nowMillis) {
+        expire(nowMillis);
+        long index = Math.floorDiv(addedAtMillis, BUCKET_MILLIS);
+        for (Bucket bucket : buckets) {
+            if (bucket.index == index) {
+                long refunded = Math.clamp(count, 0, bucket.count);
+                bucket.count -= refunded;
+                total -= refunded;
             }
         }
     }
 
-    /** What was used in the last minute. */
+    /** Returns the total of the last minute. */
     long used(long nowMillis) {
-        forget(nowMillis);
+        expire(nowMillis);
         return total;
     }
 
-    /** In how many milliseconds at most {@code most} will be left of what is counted now. */
-    long millisUntilAtMost(long most, long nowMillis) {
-        forget(nowMillis);
-        long left = total;
-        for (Bucket slice : slices) {
-            if (left <= most) {
+    /** Returns the time until the current total has dropped to {@code max} or less. */
+    long millisUntilAtMost(long max, long nowMillis) {
+        expire(nowMillis);
+        long remaining = total;
+        for (Bucket bucket : buckets) {
+            if (remaining <= max) {
                 break;
             }
-            left -= slice.count;
-            if (left <= most) {
-                return slice.endMillis() - nowMillis;
+            remaining -= bucket.count;
+            if (remaining <= max) {
+                return bucket.expiresAtMillis() - nowMillis;
             }
         }
         return 0;
     }
 
-    private void forget(long nowMillis) {
-        while (!slices.isEmpty() && slices.getFirst().endMillis() <= nowMillis) {
-            total -= slices.removeFirst().count;
+    private void expire(long nowMillis) {
+        while (!buckets.isEmpty() && buckets.getFirst().expiresAtMillis() <= nowMillis) {
+            total -= buckets.removeFirst().count;
         }
     }
 }

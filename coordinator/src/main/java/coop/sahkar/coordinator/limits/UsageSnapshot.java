@@ -1,13 +1,14 @@
 package coop.sahkar.coordinator.limits;
 
 /**
- * What the limits remember of one account.
+ * The current rate limit counters of one account.
  *
- * @param account its id, or the network address of callers without a key
+ * @param account the account id, or the network address of an anonymous caller
  * @param requestsThisMinute requests in the last minute
- * @param tokensThisMinute tokens in the last minute, those held for running answers included
- * @param tokensToday tokens since midnight, UTC, without those held
- * @param sessions answers under way
+ * @param tokensThisMinute tokens in the last minute, including those reserved for running
+ *     generations
+ * @param tokensToday tokens since midnight UTC, excluding reserved ones
+ * @param sessions generations in progress
  */
 public record UsageSnapshot(
         String account,

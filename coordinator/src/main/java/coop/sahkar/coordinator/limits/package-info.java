@@ -1,6 +1,6 @@
 /**
- * What accounts may use in a minute and a day: counted by the coordinator that leads, in memory,
- * and asked of it by the others. The windows are pure; time is an argument.
+ * Per-minute and daily account limits. The leader keeps the counters in memory and the other
+ * coordinators query it. The windows have no clock; time is passed in.
  */
 @NullMarked
 package coop.sahkar.coordinator.limits;

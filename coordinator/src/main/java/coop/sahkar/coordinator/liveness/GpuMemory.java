@@ -1,12 +1,12 @@
 package coop.sahkar.coordinator.liveness;
 
 /**
- * Memory of graphics cards that a worker lends beside its machine's own.
+ * The GPU memory that a worker contributes in addition to host memory.
  *
- * @param bytes 0 for none
- * @param bytesPerSecond weight bytes they pass per second in decode
+ * @param bytes 0 without a GPU
+ * @param bytesPerSecond decode throughput in weight bytes per second
  */
 public record GpuMemory(long bytes, long bytesPerSecond) {
-    /** Of a worker whose processor computes everything. */
+    /** A CPU-only worker. */
     public static final GpuMemory NONE = new GpuMemory(0, 0);
 }

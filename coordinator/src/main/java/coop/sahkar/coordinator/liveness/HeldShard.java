@@ -3,10 +3,10 @@ package coop.sahkar.coordinator.liveness;
 import coop.sahkar.proto.Span;
 
 /**
- * Blocks that lie complete on a worker's disk, whether it serves them or not: it can load them, and
- * others can fetch them there.
+ * A shard that is complete on a worker's disk, served or not. The worker can load it and peers can
+ * download it from there.
  *
  * @param modelId {@code name@digest}
- * @param span its blocks
+ * @param span the layer range
  */
 public record HeldShard(String modelId, Span span) {}

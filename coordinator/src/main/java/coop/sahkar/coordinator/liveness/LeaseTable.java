@@ -19,103 +19,106 @@ import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which workers are here and what they last said. Soft state: a coordinator that starts has none of
- * it and knows everything again after one report interval, because every worker reports to every
- * coordinator. Until a lease has passed since the start, or since it began to lead, workers that it
- * has not heard of yet are awaited, so that a restart or an election moves nothing.
+ * Tracks worker leases and each worker's latest report. Soft state: a starting coordinator has none
+ * and rebuilds it within one report interval, because every worker reports to every coordinator.
+ * For one lease period after startup or after becoming leader, workers that have not reported yet
+ * count as awaited, so that a restart or an election moves no shards.
  *
- * <p>Time is a monotonic clock in milliseconds, passed in. Safe for use by many threads.
+ * <p>Time is passed in, in milliseconds of a monotonic clock. Thread-safe.
  */
 public final class LeaseTable {
     private static final long HOUR_MILLIS = 60 * 60 * 1_000L;
-    private static final int MOST_ATTACHMENTS = 32;
+    private static final int MAX_ATTACH_HISTORY = 32;
 
     private final int timeoutFactor;
-    private long awaitingSinceMillis;
+    private long awaitStartMillis;
     private final SortedMap<String, Lease> leases = new TreeMap<>();
     private final SortedMap<String, SortedSet<String>> holders = new TreeMap<>();
-    private long nextAttachment = 1;
+    private long nextStreamId = 1;
 
-    /** What is known of one worker. */
+    /** The state of one worker. */
     private static final class Lease {
-        long attachment;
+        long streamId;
         boolean open;
-        boolean left;
-        boolean severalStages;
+        boolean leaving;
+        boolean multiStage;
         boolean lacksExtendedSampling;
         long lastHeardMillis;
         long endedAtMillis;
         long generation;
         List<ShardStatus> shards = List.of();
-        List<HeldShard> held = List.of();
+        List<HeldShard> onDisk = List.of();
         long diskBytes;
-        GpuMemory cards = GpuMemory.NONE;
-        Reach dialled = Reach.DIRECT;
+        GpuMemory gpus = GpuMemory.NONE;
+        Reach probedReach = Reach.DIRECT;
         String relayEndpoint = "";
         final Reservations reservations = new Reservations();
         final Deque<Long> attachedAtMillis = new ArrayDeque<>();
     }
 
-    /** An empty table that applies leases as they are given. */
+    /** Creates an empty table with unscaled lease timeouts. */
     public LeaseTable(long nowMillis) {
         this(nowMillis, 1);
     }
 
     /**
-     * An empty table.
+     * Creates an empty table.
      *
      * @param timeoutFactor multiplies the lease of a worker that has attached. It does not apply to
      *     the detach grace or to the wait for workers after a start: there the worker has no open
-     *     stream, and a dead one would block placement for the whole stretched time.
+     *     stream, and a dead one would block placement for the whole scaled time.
      */
     public LeaseTable(long nowMillis, int timeoutFactor) {
-        this.awaitingSinceMillis = nowMillis;
+        this.awaitStartMillis = nowMillis;
         this.timeoutFactor = timeoutFactor;
     }
 
-    /** This coordinator begins to lead: whom it has never heard of has a full lease to come. */
-    public synchronized void awaitAnew(long nowMillis) {
-        awaitingSinceMillis = nowMillis;
+    /**
+     * Gives workers that have never reported a full lease period to attach. Called on becoming
+     * leader.
+     */
+    public synchronized void restartAwaitPeriod(long nowMillis) {
+        awaitStartMillis = nowMillis;
     }
 
-    /** The stream opened of a worker that can only be one stage of a route. */
+    /** Records a new control stream of a worker that supports only one stage per route. */
     public long attached(String workerId, long nowMillis) {
         return attached(workerId, false, nowMillis);
     }
 
     /**
-     * A worker's stream opened; an older one of the same worker no longer counts.
+     * Records a worker's new control stream, which supersedes any older one.
      *
-     * @param severalStages whether it can be several stages of a route
-     * @return names this stream in later calls
+     * @param multiStage whether the worker can serve several stages of one route
+     * @return the id of this stream for later calls
      */
-    public synchronized long attached(String workerId, boolean severalStages, long nowMillis) {
+    public synchronized long attached(String workerId, boolean multiStage, long nowMillis) {
         Lease lease = leases.computeIfAbsent(workerId, id -> new Lease());
-        lease.attachment = nextAttachment++;
+        lease.streamId = nextStreamId++;
         lease.open = true;
-        lease.left = false;
-        lease.severalStages = severalStages;
+        lease.leaving = false;
+        lease.multiStage = multiStage;
         lease.lastHeardMillis = nowMillis;
         lease.attachedAtMillis.add(nowMillis);
-        if (lease.attachedAtMillis.size() > MOST_ATTACHMENTS) {
+        if (lease.attachedAtMillis.size() > MAX_ATTACH_HISTORY) {
             lease.attachedAtMillis.remove();
         }
-        hold(workerId, lease, List.of());
-        lease.held = List.of();
+        setShards(workerId, lease, List.of());
+        lease.onDisk = List.of();
         lease.reservations.clear();
-        return lease.attachment;
+        return lease.streamId;
     }
 
     /** Records whether the worker on this stream supports extended sampling. */
     public synchronized void setExtendedSampling(
-            String workerId, long attachment, boolean supported) {
-        Lease lease = current(workerId, attachment);
+            String workerId, long streamId, boolean supported) {
+        Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
             lease.lacksExtendedSampling = !supported;
         }
     }
 
-    /** The workers that hold part of a model and are known to lack extended sampling. */
+    /** Returns the workers that hold part of a model and are known to lack extended sampling. */
     public synchronized SortedSet<String> withoutExtendedSampling(String modelId) {
         SortedSet<String> outdated = new TreeSet<>();
         for (String workerId : holders.getOrDefault(modelId, Collections.emptySortedSet())) {
@@ -127,98 +130,97 @@ public final class LeaseTable {
         return outdated;
     }
 
-    /** A worker reported on its stream, with nothing new on its disk. */
-    public synchronized boolean reported(
+    /** Records a report that leaves the worker's on-disk shards unchanged. */
+    public synchronized boolean onReport(
             String workerId,
-            long attachment,
+            long streamId,
             long generation,
             List<ShardStatus> shards,
             long nowMillis) {
-        Lease lease = current(workerId, attachment);
-        List<HeldShard> held = lease == null ? List.of() : lease.held;
-        return reported(workerId, attachment, generation, shards, held, nowMillis);
+        Lease lease = currentLease(workerId, streamId);
+        List<HeldShard> onDisk = lease == null ? List.of() : lease.onDisk;
+        return onReport(workerId, streamId, generation, shards, onDisk, nowMillis);
     }
 
     /**
-     * A worker reported on its stream.
+     * Records a worker's report.
      *
-     * @param held what lies on its disk
-     * @return whether anything changed that placement or sources depend on; always of one that is
-     *     leaving, which waits for what others report
+     * @param onDisk the shards on its disk
+     * @return true if anything changed that placement or download sources depend on; always true
+     *     for a leaving worker, which waits for other workers' reports
      */
-    public synchronized boolean reported(
+    public synchronized boolean onReport(
             String workerId,
-            long attachment,
+            long streamId,
             long generation,
             List<ShardStatus> shards,
-            List<HeldShard> held,
+            List<HeldShard> onDisk,
             long nowMillis) {
-        Lease lease = current(workerId, attachment);
+        Lease lease = currentLease(workerId, streamId);
         if (lease == null) {
             return false;
         }
-        boolean changed = !lease.held.equals(held);
-        lease.held = changed ? List.copyOf(held) : lease.held;
+        boolean changed = !lease.onDisk.equals(onDisk);
+        lease.onDisk = changed ? List.copyOf(onDisk) : lease.onDisk;
         if (!lease.shards.equals(shards)) {
-            changed |= !servingOf(lease.shards).equals(servingOf(shards));
-            hold(workerId, lease, List.copyOf(shards));
+            changed |= !servedShards(lease.shards).equals(servedShards(shards));
+            setShards(workerId, lease, List.copyOf(shards));
         }
         lease.lastHeardMillis = nowMillis;
         lease.generation = generation;
-        lease.reservations.reported(nowMillis);
-        return changed || lease.left;
+        lease.reservations.onReport(nowMillis);
+        return changed || lease.leaving;
     }
 
-    /** A worker said how many bytes of shards its disk can take; 0 if it did not. */
-    public synchronized void disk(String workerId, long attachment, long bytes) {
-        Lease lease = current(workerId, attachment);
+    /** Records a worker's disk capacity for shards; 0 if it reported none. */
+    public synchronized void setDiskBytes(String workerId, long streamId, long bytes) {
+        Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
             lease.diskBytes = bytes;
         }
     }
 
-    /** A worker said what it lends on graphics cards. */
-    public synchronized void cards(String workerId, long attachment, GpuMemory cards) {
-        Lease lease = current(workerId, attachment);
+    public synchronized void setGpuMemory(String workerId, long streamId, GpuMemory gpus) {
+        Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
-            lease.cards = cards.equals(lease.cards) ? lease.cards : cards;
+            lease.gpus = gpus.equals(lease.gpus) ? lease.gpus : gpus;
         }
     }
 
     /**
-     * What dialling a worker's endpoint came to.
+     * Records the result of probing a worker's endpoint.
      *
-     * @param dialled direct, testing or unreachable; whether it has a relay is known here
+     * @param probedReach direct, testing or unreachable; the relayed state is derived by this table
      */
-    public synchronized void dialled(String workerId, long attachment, Reach dialled) {
-        Lease lease = current(workerId, attachment);
+    public synchronized void setProbedReach(String workerId, long streamId, Reach probedReach) {
+        Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
-            lease.dialled = dialled;
+            lease.probedReach = probedReach;
         }
     }
 
     /**
-     * A worker opened a relay, or closed it.
+     * Records that a worker opened or closed a relay.
      *
-     * @param endpoint where it is reached through this coordinator; empty when not any more
+     * @param endpoint the relay address at this coordinator; empty if closed
      */
-    public synchronized void relayed(String workerId, String endpoint) {
+    public synchronized void setRelayEndpoint(String workerId, String endpoint) {
         Lease lease = leases.get(workerId);
         if (lease != null) {
             lease.relayEndpoint = endpoint;
         }
     }
 
-    /** Whether a worker's stream is open. */
+    /** True if the worker's control stream is open and the worker is not leaving. */
     public synchronized boolean isAttached(String workerId) {
         Lease lease = leases.get(workerId);
-        return lease != null && lease.open && !lease.left;
+        return lease != null && lease.open && !lease.leaving;
     }
 
     /**
-     * How often a worker attached in the last hour; beyond a number it is only known to be more.
+     * Returns how often a worker attached in the last hour, capped at {@link #MAX_ATTACH_HISTORY}.
      */
-    public synchronized int attachments(String workerId, long nowMillis) {
+    public synchronized int attachCountLastHour(String workerId, long nowMillis) {
         Lease lease = leases.get(workerId);
         return lease == null
                 ? 0
@@ -228,31 +230,30 @@ public final class LeaseTable {
                                 .count();
     }
 
-    /** How many workers' streams are open. */
+    /** Returns the number of attached workers that are not leaving. */
     public synchronized int attached() {
-        return (int) leases.values().stream().filter(lease -> lease.open && !lease.left).count();
+        return (int) leases.values().stream().filter(lease -> lease.open && !lease.leaving).count();
     }
 
-    /** A worker said that it is leaving: it is gone with its stream. */
-    public synchronized void left(String workerId, long attachment) {
-        Lease lease = current(workerId, attachment);
+    /** Records that a worker is leaving: it counts as gone as soon as its stream closes. */
+    public synchronized void onLeaving(String workerId, long streamId) {
+        Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
-            lease.left = true;
+            lease.leaving = true;
         }
     }
 
-    /** A worker's stream ended. */
-    public synchronized void ended(String workerId, long attachment, long nowMillis) {
-        Lease lease = current(workerId, attachment);
+    public synchronized void onStreamClosed(String workerId, long streamId, long nowMillis) {
+        Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
             lease.open = false;
             lease.endedAtMillis = nowMillis;
-            hold(workerId, lease, List.of());
-            lease.held = List.of();
+            setShards(workerId, lease, List.of());
+            lease.onDisk = List.of();
         }
     }
 
-    private void hold(String workerId, Lease lease, List<ShardStatus> shards) {
+    private void setShards(String workerId, Lease lease, List<ShardStatus> shards) {
         for (ShardStatus shard : lease.shards) {
             SortedSet<String> workers = holders.get(shard.modelId());
             if (workers != null && workers.remove(workerId) && workers.isEmpty()) {
@@ -265,41 +266,46 @@ public final class LeaseTable {
         lease.shards = shards;
     }
 
-    /** A session was routed over the workers of a ticket; later reports will show it. */
-    public synchronized void drawn(Ticket ticket, long nowMillis) {
+    /**
+     * Reserves capacity for a new session on the ticket's workers until their reports include it.
+     */
+    public synchronized void onRouted(Ticket ticket, long nowMillis) {
         for (RouteStage stage : ticket.stages()) {
             Lease lease = leases.get(stage.workerId());
             if (lease != null) {
-                lease.reservations.drawn(ticket, stage.workerId(), nowMillis);
+                lease.reservations.onRouted(ticket, stage.workerId(), nowMillis);
+            }
+        }
+    }
+
+    /** Moves a session's reservations to its new route and frees the workers it no longer uses. */
+    public synchronized void onRerouted(Ticket previous, Ticket next, long nowMillis) {
+        onRouted(next, nowMillis);
+        onReleased(previous);
+    }
+
+    /**
+     * Releases the reservations of a session that ended or was rerouted, ahead of the workers'
+     * reports.
+     */
+    public synchronized void onReleased(Ticket ticket) {
+        for (RouteStage stage : ticket.stages()) {
+            Lease lease = leases.get(stage.workerId());
+            if (lease != null) {
+                lease.reservations.onReleased(ticket);
             }
         }
     }
 
     /**
-     * A session left a route for a newer one; the workers it does not use any more are free of it.
+     * Returns the KV positions that a session routed by this coordinator has reserved in a shard.
      */
-    public synchronized void rerouted(Ticket before, Ticket next, long nowMillis) {
-        drawn(next, nowMillis);
-        released(before);
-    }
-
-    /** A routed session is over, or has a newer route; later reports will show that too. */
-    public synchronized void released(Ticket ticket) {
-        for (RouteStage stage : ticket.stages()) {
-            Lease lease = leases.get(stage.workerId());
-            if (lease != null) {
-                lease.reservations.released(ticket);
-            }
-        }
-    }
-
-    /** KV positions that a session routed from here has in a worker's shard already. */
-    public synchronized int held(String workerId, SessionId session, ShardKey shard) {
+    public synchronized int reservedPositions(String workerId, SessionId session, ShardKey shard) {
         Lease lease = leases.get(workerId);
-        return lease == null ? 0 : lease.reservations.held(session, shard);
+        return lease == null ? 0 : lease.reservations.reservedPositions(session, shard);
     }
 
-    /** How the workers fare that hold, or work on, a shard of one model. */
+    /** Returns the status of the workers that serve or are preparing a shard of the model. */
     public synchronized SortedMap<String, WorkerPresence> holders(
             String modelId, long leaseMillis, long graceMillis, long nowMillis) {
         SortedMap<String, WorkerPresence> all = new TreeMap<>();
@@ -312,22 +318,22 @@ public final class LeaseTable {
         return all;
     }
 
-    /** How one worker fares. */
+    /** Returns the status of one worker. */
     public synchronized WorkerPresence presence(
             String workerId, long leaseMillis, long graceMillis, long nowMillis) {
         Lease lease = leases.get(workerId);
         return lease == null
-                ? neverHeard(workerId, leaseMillis, nowMillis)
+                ? unseenPresence(workerId, leaseMillis, nowMillis)
                 : presence(workerId, lease, leaseMillis, graceMillis, nowMillis);
     }
 
     /**
-     * How every worker fares. Those that the pool has forgotten are forgotten here too, but for one
-     * that is attaching: it registers in a moment.
+     * Returns the status of every registered worker. Drops the leases of unregistered workers
+     * unless their stream is open, in which case they are about to register.
      *
-     * @param workerIds the workers the pool knows
-     * @param leaseMillis silence after which a worker is gone
-     * @param graceMillis how long a broken stream may stay broken
+     * @param workerIds the registered workers
+     * @param leaseMillis the time without a report after which a worker is gone
+     * @param graceMillis the time a worker has to reconnect after its stream breaks
      */
     public synchronized SortedMap<String, WorkerPresence> presence(
             Collection<String> workerIds, long leaseMillis, long graceMillis, long nowMillis) {
@@ -339,53 +345,56 @@ public final class LeaseTable {
         return all;
     }
 
-    private WorkerPresence neverHeard(String id, long leaseMillis, long nowMillis) {
-        State standing = nowMillis - awaitingSinceMillis < leaseMillis ? State.AWAITED : State.GONE;
-        return new WorkerPresence(id, standing, 0, List.of(), 0, Map.of());
+    private WorkerPresence unseenPresence(String id, long leaseMillis, long nowMillis) {
+        State state = nowMillis - awaitStartMillis < leaseMillis ? State.AWAITED : State.GONE;
+        return new WorkerPresence(id, state, 0, List.of(), 0, Map.of());
     }
 
     private WorkerPresence presence(
             String id, Lease lease, long leaseMillis, long graceMillis, long nowMillis) {
-        State standing;
+        State state;
         boolean expired = nowMillis - lease.lastHeardMillis >= leaseMillis * timeoutFactor;
-        if (expired || (lease.left && !lease.open)) {
-            standing = State.GONE;
-        } else if (lease.left) {
-            standing = State.LEAVING;
+        if (expired || (lease.leaving && !lease.open)) {
+            state = State.GONE;
+        } else if (lease.leaving) {
+            state = State.LEAVING;
         } else if (lease.open) {
-            standing = State.HERE;
+            state = State.CONNECTED;
         } else if (nowMillis - lease.endedAtMillis < graceMillis) {
-            standing = State.BROKEN_OFF;
+            state = State.DISCONNECTED;
         } else {
-            standing = State.GONE;
+            state = State.GONE;
         }
         return new WorkerPresence(
                 id,
-                standing,
+                state,
                 lease.lastHeardMillis,
-                standing == State.HERE || standing == State.LEAVING ? lease.shards : List.of(),
+                state == State.CONNECTED || state == State.LEAVING ? lease.shards : List.of(),
                 lease.generation,
                 lease.reservations.unreported(),
                 reach(lease),
                 lease.relayEndpoint,
-                lease.severalStages,
-                standing == State.HERE || standing == State.LEAVING ? lease.held : List.of(),
+                lease.multiStage,
+                state == State.CONNECTED || state == State.LEAVING ? lease.onDisk : List.of(),
                 lease.diskBytes,
-                lease.cards);
+                lease.gpus);
     }
 
     private static Reach reach(Lease lease) {
-        boolean relays = lease.dialled == Reach.UNREACHABLE && !lease.relayEndpoint.isEmpty();
-        return relays ? Reach.RELAYED : lease.dialled;
+        boolean relayed = lease.probedReach == Reach.UNREACHABLE && !lease.relayEndpoint.isEmpty();
+        return relayed ? Reach.RELAYED : lease.probedReach;
     }
 
-    private @Nullable Lease current(String workerId, long attachment) {
+    private @Nullable Lease currentLease(String workerId, long streamId) {
         Lease lease = leases.get(workerId);
-        return lease != null && lease.attachment == attachment ? lease : null;
+        return lease != null && lease.streamId == streamId ? lease : null;
     }
 
-    /** What placement and sources depend on: what is served, and what needs no source any more. */
-    private static List<ServedShard> servingOf(List<ShardStatus> shards) {
+    /**
+     * Returns the part of a report that placement and download sources depend on: the shards being
+     * served, which need no source any more.
+     */
+    private static List<ServedShard> servedShards(List<ShardStatus> shards) {
         return shards.stream()
                 .filter(ShardStatus::serving)
                 .map(s -> new ServedShard(s.modelId(), s.span(), s.draft().modelId()))

@@ -6,14 +6,16 @@ import coop.sahkar.governance.Policy;
 import java.util.SortedMap;
 import java.util.function.LongSupplier;
 
-/** Who of the pool's workers is here, by the leases and the policy in force. */
+/** Reports worker liveness by applying the current policy's timeouts to the lease table. */
 public final class Liveness {
     private final PoolView pool;
     private final LeaseTable leases;
     private final LongSupplier clockMillis;
 
     /**
-     * @param clockMillis a monotonic clock, the one that the leases are kept by
+     * Creates a view of the given leases.
+     *
+     * @param clockMillis the monotonic clock that the lease table uses
      */
     public Liveness(PoolView pool, LeaseTable leases, LongSupplier clockMillis) {
         this.pool = pool;
@@ -21,8 +23,8 @@ public final class Liveness {
         this.clockMillis = clockMillis;
     }
 
-    /** How every worker the pool knows fares at this moment, by id. */
-    public SortedMap<String, WorkerPresence> now() {
+    /** Returns the current status of every registered worker, by id. */
+    public SortedMap<String, WorkerPresence> snapshot() {
         PoolState state = pool.state();
         Policy policy = state.policy();
         return leases.presence(
@@ -32,14 +34,16 @@ public final class Liveness {
                 clockMillis.getAsLong());
     }
 
-    /** How the workers fare that hold, or work on, a shard of one model, by id. */
+    /**
+     * Returns the status of the workers that serve or are preparing a shard of the model, by id.
+     */
     public SortedMap<String, WorkerPresence> holders(String modelId) {
         Policy policy = pool.state().policy();
         return leases.holders(
                 modelId, policy.leaseMillis(), policy.detachGraceMillis(), clockMillis.getAsLong());
     }
 
-    /** How one worker fares, whether the pool knows it or not. */
+    /** Returns the status of one worker, registered or not. */
     public WorkerPresence of(String workerId) {
         Policy policy = pool.state().policy();
         return leases.presence(
@@ -49,12 +53,11 @@ public final class Liveness {
                 clockMillis.getAsLong());
     }
 
-    /** The leases behind it. */
     public LeaseTable leases() {
         return leases;
     }
 
-    /** The clock it goes by. */
+    /** Returns the current time on the lease clock. */
     public long clockMillis() {
         return clockMillis.getAsLong();
     }

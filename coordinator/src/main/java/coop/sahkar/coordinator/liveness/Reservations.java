@@ -8,27 +8,30 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * What sessions routed over one worker from here take, as far as its last report does not say it
- * yet: those drawn since are added, and those ended since are taken off. Owned by the table's lock.
+ * Corrects one worker's last load report for sessions that this coordinator routed to it: adds
+ * those routed since the report and subtracts those that ended since. Guarded by the {@link
+ * LeaseTable} lock.
  */
 final class Reservations {
-    /** A session drawn this long before a report had reached the worker when it was written. */
-    static final long SETTLE_MILLIS = 300;
+    /**
+     * A session routed at least this long before a report arrives is assumed to be included in it.
+     */
+    static final long REPORT_LAG_MILLIS = 300;
 
-    /** Sessions remembered; the oldest are in every report already. */
+    /** Beyond this the oldest session is dropped; reports already include it. */
     private static final int MAX_SESSIONS = 4096;
 
-    private final Map<SessionId, Reservation> drawn = new LinkedHashMap<>();
+    private final Map<SessionId, Reservation> active = new LinkedHashMap<>();
     private final Map<ShardKey, UnreportedLoad> ended = new HashMap<>();
 
     private static final class Reservation {
         final int epoch;
         final List<ShardKey> shards;
         final int positions;
-        final long drawnMillis;
+        final long routedAtMillis;
         boolean reported;
 
-        Reservation(Ticket ticket, String workerId, long drawnMillis) {
+        Reservation(Ticket ticket, String workerId, long routedAtMillis) {
             this.epoch = ticket.epoch();
             this.shards =
                     ticket.stages().stream()
@@ -36,61 +39,62 @@ final class Reservations {
                             .map(stage -> new ShardKey(ticket.modelId(), stage.span()))
                             .toList();
             this.positions = ticket.maxPositions();
-            this.drawnMillis = drawnMillis;
+            this.routedAtMillis = routedAtMillis;
         }
     }
 
-    void drawn(Ticket ticket, String workerId, long nowMillis) {
-        released(ticket);
-        drawn.put(ticket.session(), new Reservation(ticket, workerId, nowMillis));
-        if (drawn.size() > MAX_SESSIONS) {
-            drawn.remove(drawn.keySet().iterator().next());
+    void onRouted(Ticket ticket, String workerId, long nowMillis) {
+        onReleased(ticket);
+        active.put(ticket.session(), new Reservation(ticket, workerId, nowMillis));
+        if (active.size() > MAX_SESSIONS) {
+            active.remove(active.keySet().iterator().next());
         }
     }
 
-    /** Whatever a newer route of the session has taken stays taken. */
-    void released(Ticket ticket) {
-        Reservation room = drawn.get(ticket.session());
-        if (room == null || room.epoch > ticket.epoch()) {
+    /** Releases a session's reservation, unless it belongs to a newer epoch than the ticket. */
+    void onReleased(Ticket ticket) {
+        Reservation reservation = active.get(ticket.session());
+        if (reservation == null || reservation.epoch > ticket.epoch()) {
             return;
         }
-        drawn.remove(ticket.session());
-        if (room.reported) {
-            UnreportedLoad less = new UnreportedLoad(-1, -room.positions);
-            room.shards.forEach(shard -> ended.merge(shard, less, UnreportedLoad::plus));
+        active.remove(ticket.session());
+        if (reservation.reported) {
+            UnreportedLoad delta = new UnreportedLoad(-1, -reservation.positions);
+            reservation.shards.forEach(shard -> ended.merge(shard, delta, UnreportedLoad::plus));
         }
     }
 
-    /** A report arrived. */
-    void reported(long nowMillis) {
+    void onReport(long nowMillis) {
         ended.clear();
-        for (Reservation room : drawn.values()) {
-            room.reported |= nowMillis - room.drawnMillis >= SETTLE_MILLIS;
+        for (Reservation reservation : active.values()) {
+            reservation.reported |= nowMillis - reservation.routedAtMillis >= REPORT_LAG_MILLIS;
         }
     }
 
-    /** The worker's stream is a new one: it holds no session of ours. */
+    /** Drops all reservations: a worker that reattached holds none of these sessions. */
     void clear() {
-        drawn.clear();
+        active.clear();
         ended.clear();
     }
 
-    /** KV positions that a session has in a shard already. */
-    int held(SessionId session, ShardKey shard) {
-        Reservation room = drawn.get(session);
-        return room != null && room.shards.contains(shard) ? room.positions : 0;
+    /** Returns the KV positions that a session has reserved in a shard. */
+    int reservedPositions(SessionId session, ShardKey shard) {
+        Reservation reservation = active.get(session);
+        return reservation != null && reservation.shards.contains(shard)
+                ? reservation.positions
+                : 0;
     }
 
-    /** By shard. */
+    /** Returns the load that the last report does not reflect yet, by shard. */
     Map<ShardKey, UnreportedLoad> unreported() {
-        if (drawn.isEmpty() && ended.isEmpty()) {
+        if (active.isEmpty() && ended.isEmpty()) {
             return Map.of();
         }
         Map<ShardKey, UnreportedLoad> all = new HashMap<>(ended);
-        for (Reservation room : drawn.values()) {
-            if (!room.reported) {
-                UnreportedLoad more = new UnreportedLoad(1, room.positions);
-                room.shards.forEach(shard -> all.merge(shard, more, UnreportedLoad::plus));
+        for (Reservation reservation : active.values()) {
+            if (!reservation.reported) {
+                UnreportedLoad delta = new UnreportedLoad(1, reservation.positions);
+                reservation.shards.forEach(shard -> all.merge(shard, delta, UnreportedLoad::plus));
             }
         }
         return all;

@@ -3,9 +3,9 @@ package coop.sahkar.coordinator.liveness;
 import coop.sahkar.proto.Span;
 
 /**
- * Names a shard among those of one worker.
+ * Identifies a shard within one worker.
  *
  * @param modelId {@code name@digest}
- * @param span its blocks
+ * @param span the layer range
  */
 public record ShardKey(String modelId, Span span) {}

@@ -3,24 +3,24 @@ package coop.sahkar.coordinator.liveness;
 import coop.sahkar.proto.Span;
 
 /**
- * One shard as its worker last reported it.
+ * A shard's status from its worker's last report.
  *
  * @param modelId {@code name@digest}
- * @param span its blocks
- * @param phase how far it is
- * @param bytesDone bytes that are there and checked
- * @param bytesTotal bytes it will have
- * @param failure why it failed; empty otherwise
- * @param kvCells positions its KV cache holds in all; 0 when unknown
+ * @param span the layer range
+ * @param phase the lifecycle phase
+ * @param bytesDone bytes downloaded and verified
+ * @param bytesTotal the shard's size
+ * @param failure the error message; empty unless it failed
+ * @param kvCells the KV cache capacity in positions; 0 if unknown
  * @param kvReserved positions reserved by sessions
  * @param sessions open sessions
- * @param queuedRows rows waiting in its mailbox
- * @param decodeMicros mean time of one decode; 0 when it was idle
+ * @param queuedRows rows (token positions) waiting in its queue
+ * @param decodeMicros the mean time of one decode call; 0 if idle
  * @param rowsComputed rows computed since it was loaded
- * @param pace of a session that has the stage for itself
- * @param mending what repairs of routes have cost here
- * @param resting what is kept of finished chats
- * @param draft the draft model beside it
+ * @param timings timings of sessions that ran alone on the stage
+ * @param repairStats the cost of route repairs at this stage
+ * @param prefixCache prefix cache usage
+ * @param draft the draft model loaded with it
  */
 public record ShardStatus(
         String modelId,
@@ -35,12 +35,12 @@ public record ShardStatus(
         int queuedRows,
         int decodeMicros,
         long rowsComputed,
-        TokenTimings pace,
-        RepairStats mending,
-        PrefixCacheStats resting,
+        TokenTimings timings,
+        RepairStats repairStats,
+        PrefixCacheStats prefixCache,
         Draft draft) {
 
-    /** A shard where nothing was repaired, no chat rests, and no draft model is wanted. */
+    /** Creates a status with no repairs, an empty prefix cache and no draft model. */
     public ShardStatus(
             String modelId,
             Span span,
@@ -54,7 +54,7 @@ public record ShardStatus(
             int queuedRows,
             int decodeMicros,
             long rowsComputed,
-            TokenTimings pace) {
+            TokenTimings timings) {
         this(
                 modelId,
                 span,
@@ -68,75 +68,78 @@ public record ShardStatus(
                 queuedRows,
                 decodeMicros,
                 rowsComputed,
-                pace,
+                timings,
                 new RepairStats(0, 0, 0),
                 new PrefixCacheStats(0, 0, 0),
                 Draft.NONE);
     }
 
     /**
-     * What repairs have cost since the shard was loaded.
+     * The cost of route repairs since the shard was loaded.
      *
-     * @param repairs routes that this head has renewed
-     * @param reopened sessions taken over to a newer route
-     * @param rowsAgain rows computed that had been computed before
+     * @param repairs routes that this head replaced
+     * @param reopened sessions carried over to a newer route
+     * @param rowsRecomputed rows that had to be recomputed
      */
-    public record RepairStats(long repairs, long reopened, long rowsAgain) {}
+    public record RepairStats(long repairs, long reopened, long rowsRecomputed) {}
 
     /**
-     * Finished chats that are kept for their next turn, beside the sessions that run.
+     * Finished sessions that are cached for the chat's next turn, in addition to running ones.
      *
-     * @param sessions how many
-     * @param cells positions they hold, given up to whoever needs the room
-     * @param rowsReused positions that next turns found here since the shard was loaded
+     * @param sessions cached sessions
+     * @param cells KV positions they occupy, which are evicted on demand
+     * @param rowsReused positions served from the cache since the shard was loaded
      */
     public record PrefixCacheStats(int sessions, int cells, long rowsReused) {}
 
     /**
-     * The small model that guesses what this head's model will say.
+     * The state of this head's draft model for speculative decoding.
      *
-     * @param modelId the one that guesses now; empty for none
-     * @param problem why the one that is wanted does not guess; empty otherwise
+     * @param modelId the active draft model; empty if none
+     * @param problem why the configured draft model is not active; empty otherwise
      */
     public record Draft(String modelId, String problem) {
-        /** None is there, and none is missing. */
+        /** No draft model is loaded or configured. */
         public static final Draft NONE = new Draft("", "");
     }
 
     /**
-     * Medians of the latest tokens of sessions that had the stage for themselves; 0 when unknown.
+     * Medians over recent tokens of sessions that ran alone on the stage; 0 if unknown.
      *
-     * @param loneDecodeMicros computing one token
-     * @param loneTokenMicros from the beginning of one to that of the next
-     * @param loneOutsideMicros what of that time no stage computed; a head's only
-     * @param innerHopMicros in the stage, outside computing
+     * @param soloDecodeMicros the compute time per token
+     * @param soloTokenMicros the time from the start of one token to the start of the next
+     * @param soloTransitMicros the part of that time in which no stage computed; measured only by
+     *     the head
+     * @param stageOverheadMicros the time spent in this stage outside computation
      */
     public record TokenTimings(
-            int loneDecodeMicros, int loneTokenMicros, int loneOutsideMicros, int innerHopMicros) {
-        /** Nothing is known. */
+            int soloDecodeMicros,
+            int soloTokenMicros,
+            int soloTransitMicros,
+            int stageOverheadMicros) {
+        /** No measurements. */
         public static final TokenTimings UNKNOWN = new TokenTimings(0, 0, 0, 0);
     }
 
-    /** How far a shard is. */
+    /** The lifecycle phase of a shard. */
     public enum Phase {
-        /** Its tensors are being fetched and checked. */
+        /** Its tensors are being downloaded and verified. */
         FETCHING,
         /** llama.cpp is loading it. */
         LOADING,
-        /** It takes sessions. */
+        /** It accepts sessions. */
         SERVING,
-        /** It takes no new sessions and leaves with the last one. */
+        /** It accepts no new sessions and is unloaded when the last one ends. */
         DRAINING,
-        /** It could not be fetched or loaded. */
+        /** Downloading or loading failed. */
         FAILED
     }
 
-    /** Its name among the worker's shards. */
     public ShardKey key() {
         return new ShardKey(modelId, span);
     }
 
-    /** Whether it takes sessions now. */
+    /** True if the shard accepts sessions. */
     public boolean serving() {
         return phase == Phase.SERVING;
     }

@@ -20,111 +20,122 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Dials the published sources of every model now and then: a publisher that has ended offers no
- * bytes, and a plan must not count on them. Soft: what was not dialled yet is taken to answer.
+ * Periodically probes the published download sources of every model, so that placement does not
+ * rely on a publisher that has exited. Soft state: a source that has not been probed yet is assumed
+ * to be up.
  *
- * <p>One thread owns it. It opens a connection and closes it, and asks for nothing.
+ * <p>Confined to one thread. A probe opens and closes a TCP connection and sends no request.
  */
 public final class SourceMonitor implements AutoCloseable {
-    private static final int ROUND_MILLIS = 3000;
-    private static final int DIAL_MILLIS = 1000;
+    private static final int POLL_INTERVAL_MILLIS = 3000;
+    private static final int CONNECT_TIMEOUT_MILLIS = 1000;
 
-    /** Servers of the wide world are dialled in one round of so many. */
-    private static final int WIDE_WORLD_ROUNDS = 20;
+    /** Public web servers are probed only once in this many rounds. */
+    private static final int WEB_POLL_ROUNDS = 20;
 
-    /** A dial that is not refused but answered by nobody counts after so many. */
-    private static final int SILENT_ROUNDS = 2;
+    /**
+     * A source is down after this many failed probes in a row, or at once if it refuses the
+     * connection.
+     */
+    private static final int MAX_FAILURES = 2;
 
     private static final Logger LOG = LoggerFactory.getLogger(SourceMonitor.class);
 
     private final PoolView pool;
-    private final int dialMillis;
-    private final ScheduledExecutorService thread;
-    private final SortedMap<String, Integer> silentRounds = new TreeMap<>();
-    private final AtomicBoolean asked = new AtomicBoolean();
+    private final int connectTimeoutMillis;
+    private final ScheduledExecutorService scheduler;
+    private final SortedMap<String, Integer> failures = new TreeMap<>();
+    private final AtomicBoolean pollPending = new AtomicBoolean();
     private int round;
-    private volatile SortedSet<String> unsourced = Collections.emptySortedSet();
+    private volatile SortedSet<String> modelsWithoutSource = Collections.emptySortedSet();
 
-    /** Watches the models of a pool. */
     public SourceMonitor(PoolView pool, Time time) {
         this.pool = pool;
-        this.dialMillis = Math.toIntExact(time.stretch(DIAL_MILLIS));
-        this.thread = time.newScheduler("sahkar-sources");
+        this.connectTimeoutMillis = Math.toIntExact(time.stretch(CONNECT_TIMEOUT_MILLIS));
+        this.scheduler = time.newScheduler("sahkar-sources");
     }
 
-    /** Begins to dial. */
+    /** Starts the periodic probes. */
     public void start() {
-        var _ = thread.scheduleWithFixedDelay(this::look, 0, ROUND_MILLIS, TimeUnit.MILLISECONDS);
+        var _ =
+                scheduler.scheduleWithFixedDelay(
+                        this::poll, 0, POLL_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
     }
 
-    /** Looks at once: somebody went, and what a plan may count on matters now. */
-    public void lookSoon() {
-        if (asked.compareAndSet(false, true)) {
-            thread.execute(() -> {
-                asked.set(false);
-                look();
+    /**
+     * Schedules an immediate poll. Called when a worker is lost, because the next plan depends on
+     * it.
+     */
+    public void pollNow() {
+        if (pollPending.compareAndSet(false, true)) {
+            scheduler.execute(() -> {
+                pollPending.set(false);
+                poll();
             });
         }
     }
 
-    /** Ids of the models none of whose sources answers. */
-    public SortedSet<String> unsourced() {
-        return unsourced;
+    /** Returns the ids of the models whose sources are all down. */
+    public SortedSet<String> modelsWithoutSource() {
+        return modelsWithoutSource;
     }
 
-    private void look() {
+    private void poll() {
         try {
             SortedSet<String> sources = new TreeSet<>();
             pool.state().models().values().forEach(model -> sources.addAll(model.sources()));
-            silentRounds.keySet().retainAll(sources);
+            failures.keySet().retainAll(sources);
             for (String source : sources) {
-                boolean wide = ModelRecord.onTheWeb(source);
-                if (!wide || round % WIDE_WORLD_ROUNDS == 0 || !silentRounds.containsKey(source)) {
-                    dial(source);
+                boolean onWeb = ModelRecord.isWebSource(source);
+                if (!onWeb || round % WEB_POLL_ROUNDS == 0 || !failures.containsKey(source)) {
+                    probe(source);
                 }
             }
             round++;
-            SortedSet<String> dark = new TreeSet<>();
+            SortedSet<String> unavailable = new TreeSet<>();
             for (ModelRecord model : pool.state().models().values()) {
-                if (model.sources().stream().allMatch(this::silent)) {
-                    dark.add(model.id());
+                if (model.sources().stream().allMatch(this::isDown)) {
+                    unavailable.add(model.id());
                 }
             }
-            unsourced = Collections.unmodifiableSortedSet(dark);
+            modelsWithoutSource = Collections.unmodifiableSortedSet(unavailable);
         } catch (RuntimeException e) {
             LOG.error("the sources of models could not be looked at; tried again", e);
         }
     }
 
-    private boolean silent(String source) {
-        return silentRounds.getOrDefault(source, 0) >= SILENT_ROUNDS;
+    private boolean isDown(String source) {
+        return failures.getOrDefault(source, 0) >= MAX_FAILURES;
     }
 
-    private void dial(String source) {
+    private void probe(String source) {
         try (Socket socket = new Socket()) {
-            socket.connect(address(source), dialMillis);
-            silentRounds.put(source, 0);
+            socket.connect(address(source), connectTimeoutMillis);
+            failures.put(source, 0);
         } catch (ConnectException e) {
-            silentRounds.put(source, SILENT_ROUNDS);
+            failures.put(source, MAX_FAILURES);
         } catch (IOException | IllegalArgumentException e) {
-            silentRounds.merge(source, 1, Integer::sum);
+            failures.merge(source, 1, Integer::sum);
         }
     }
 
     /**
-     * @throws IllegalArgumentException if it names no host
+     * Resolves a source URL to a socket address.
+     *
+     * @throws IllegalArgumentException if the URL has no host
      */
     private static InetSocketAddress address(String source) {
         URI uri = URI.create(source);
         if (uri.getHost() == null) {
             throw new IllegalArgumentException("no host in " + source);
         }
-        int usual = source.startsWith("https:") ? 443 : 80;
-        return new InetSocketAddress(uri.getHost(), uri.getPort() > 0 ? uri.getPort() : usual);
+        int defaultPort = source.startsWith("https:") ? 443 : 80;
+        return new InetSocketAddress(
+                uri.getHost(), uri.getPort() > 0 ? uri.getPort() : defaultPort);
     }
 
     @Override
     public void close() {
-        thread.shutdownNow();
+        scheduler.shutdownNow();
     }
 }

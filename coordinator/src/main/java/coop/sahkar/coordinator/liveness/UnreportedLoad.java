@@ -1,13 +1,13 @@
 package coop.sahkar.coordinator.liveness;
 
 /**
- * What a worker's last report does not say yet of one shard's sessions.
+ * The change in a shard's load that its worker's last report does not reflect yet.
  *
- * @param sessions sessions routed there since, less those that ended since
- * @param positions KV positions they may take; less than nothing when more ended than came
+ * @param sessions sessions routed there since the report, minus those that ended
+ * @param positions the KV positions they may use; negative if more were released than reserved
  */
 public record UnreportedLoad(int sessions, long positions) {
-    /** The report says it all. */
+    /** The report is up to date. */
     public static final UnreportedLoad NONE = new UnreportedLoad(0, 0);
 
     UnreportedLoad plus(UnreportedLoad other) {

@@ -4,97 +4,102 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * How one worker fares, as far as this coordinator knows.
+ * A worker's liveness and last report, as this coordinator sees them.
  *
- * @param workerId its id
- * @param standing whether it is here
- * @param lastHeardMillis when it was last heard of, on the caller's monotonic clock
- * @param shards its shards as last reported; one that is not here has none
- * @param generation newest placement generation it said it has seen
- * @param unreported by shard, what its last report does not say yet
+ * @param workerId the worker's id
+ * @param state the liveness state
+ * @param lastHeardMillis the time of its last message, on the caller's monotonic clock
+ * @param shards its shards as last reported; empty unless it is connected
+ * @param generation the newest placement generation it has acknowledged
+ * @param unreported the load that its last report does not reflect yet, by shard
  * @param reach how other workers reach it
- * @param relayEndpoint where this coordinator relays to it; empty when it does not
- * @param severalStages whether it can be several stages of a route of such workers
- * @param held what lies on its disk, as last reported; of one that is not here nothing
- * @param diskBytes bytes of shards that its disk can take, those that lie there included; 0 if it
- *     did not say
- * @param cards what it lends on graphics cards
+ * @param relayEndpoint its relay address at this coordinator; empty if it has none
+ * @param multiStage whether it can serve several stages of a route whose workers all support that
+ * @param onDisk the shards on its disk as last reported; empty unless it is connected
+ * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
+ * @param gpus the GPU memory it contributes
  */
 public record WorkerPresence(
         String workerId,
-        State standing,
+        State state,
         long lastHeardMillis,
         List<ShardStatus> shards,
         long generation,
         Map<ShardKey, UnreportedLoad> unreported,
         Reach reach,
         String relayEndpoint,
-        boolean severalStages,
-        List<HeldShard> held,
+        boolean multiStage,
+        List<HeldShard> onDisk,
         long diskBytes,
-        GpuMemory cards) {
+        GpuMemory gpus) {
 
-    /** Whether a worker is here. */
+    /** The liveness state of a worker. */
     public enum State {
-        /** Its stream is open and it reports: sessions may go there. */
-        HERE,
-        /** Its stream broke a moment ago: no new sessions, but its place is kept. */
-        BROKEN_OFF,
+        /** Its control stream is open and it reports; sessions may be routed to it. */
+        CONNECTED,
         /**
-         * Never heard of by this coordinator, which started or took the lead a moment ago: its
-         * place is kept.
+         * Its stream broke within the grace period: it gets no new sessions but keeps its
+         * assignment.
+         */
+        DISCONNECTED,
+        /**
+         * It has not yet contacted this coordinator, which just started or became leader; it keeps
+         * its assignment.
          */
         AWAITED,
-        /** It is about to leave: it serves what nobody else does yet, and hands over the rest. */
+        /**
+         * It is shutting down: it serves the layers that no other worker serves yet and hands over
+         * the rest.
+         */
         LEAVING,
-        /** It left, or was silent for too long. */
+        /** It left, or its lease expired. */
         GONE
     }
 
-    /** How a worker is reached. */
+    /** How peers can connect to a worker. */
     public enum Reach {
-        /** At the endpoint it names. */
+        /** At its advertised endpoint. */
         DIRECT,
-        /** Its endpoint is being tried: no route goes there yet. */
+        /** Its endpoint is being probed; it is not routed to yet. */
         TESTING,
-        /** Its endpoint does not answer; it has opened a relay. */
+        /** Its endpoint is unreachable, but it has opened a relay. */
         RELAYED,
-        /** Its endpoint does not answer, and it has not opened a relay. */
+        /** Its endpoint is unreachable and it has no relay. */
         UNREACHABLE
     }
 
-    /** A worker without graphics cards. */
+    /** Creates the status of a worker without GPUs. */
     public WorkerPresence(
             String workerId,
-            State standing,
+            State state,
             long lastHeardMillis,
             List<ShardStatus> shards,
             long generation,
             Map<ShardKey, UnreportedLoad> unreported,
             Reach reach,
             String relayEndpoint,
-            boolean severalStages,
-            List<HeldShard> held,
+            boolean multiStage,
+            List<HeldShard> onDisk,
             long diskBytes) {
         this(
                 workerId,
-                standing,
+                state,
                 lastHeardMillis,
                 shards,
                 generation,
                 unreported,
                 reach,
                 relayEndpoint,
-                severalStages,
-                held,
+                multiStage,
+                onDisk,
                 diskBytes,
                 GpuMemory.NONE);
     }
 
-    /** A worker that can only be one stage of a route. */
+    /** Creates the status of a worker that supports only one stage per route. */
     public WorkerPresence(
             String workerId,
-            State standing,
+            State state,
             long lastHeardMillis,
             List<ShardStatus> shards,
             long generation,
@@ -103,7 +108,7 @@ public record WorkerPresence(
             String relayEndpoint) {
         this(
                 workerId,
-                standing,
+                state,
                 lastHeardMillis,
                 shards,
                 generation,
@@ -115,40 +120,40 @@ public record WorkerPresence(
                 0);
     }
 
-    /** The same, reached where it says. */
+    /** Creates the status of a single-stage worker that is directly reachable. */
     public WorkerPresence(
             String workerId,
-            State standing,
+            State state,
             long lastHeardMillis,
             List<ShardStatus> shards,
             long generation,
             Map<ShardKey, UnreportedLoad> unreported) {
-        this(workerId, standing, lastHeardMillis, shards, generation, unreported, Reach.DIRECT, "");
+        this(workerId, state, lastHeardMillis, shards, generation, unreported, Reach.DIRECT, "");
     }
 
     public WorkerPresence {
         shards = List.copyOf(shards);
-        held = List.copyOf(held);
+        onDisk = List.copyOf(onDisk);
         unreported = Map.copyOf(unreported);
     }
 
-    /** What its last report does not say yet of one shard's sessions. */
+    /** Returns the shard's load that the last report does not reflect yet. */
     public UnreportedLoad unreported(ShardStatus shard) {
         return unreported.getOrDefault(shard.key(), UnreportedLoad.NONE);
     }
 
-    /** Sessions that run in a shard, those routed there a moment ago included. */
+    /** Returns the number of sessions in a shard, including those routed since the last report. */
     public int sessions(ShardStatus shard) {
         return Math.max(0, shard.sessions() + unreported(shard).sessions());
     }
 
-    /** Whether what it is said to hold was heard from itself. */
-    public boolean reports() {
-        return standing == State.HERE || standing == State.LEAVING;
+    /** True if the worker is connected, so that its shard list comes from its own reports. */
+    public boolean isReporting() {
+        return state == State.CONNECTED || state == State.LEAVING;
     }
 
-    /** Whether the placement counts on it. */
-    public boolean keepsItsPlace() {
-        return standing != State.GONE && standing != State.LEAVING;
+    /** True if placement still counts on this worker. */
+    public boolean keepsAssignment() {
+        return state != State.GONE && state != State.LEAVING;
     }
 }

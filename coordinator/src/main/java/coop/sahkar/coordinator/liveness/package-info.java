@@ -1,4 +1,4 @@
-/** Who is here and how they fare. Soft state: kept in memory, never replicated. */
+/** Worker liveness, load and latencies. Soft state: kept in memory, never replicated. */
 @NullMarked
 package coop.sahkar.coordinator.liveness;
 

@@ -28,7 +28,10 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** Accounts, keys and tiers, there and back. The numbers of roles are part of the format. */
+/**
+ * Converts accounts, API keys and tiers to and from protobuf. Role numbers are part of the log
+ * format.
+ */
 final class AccountAdapter {
     private AccountAdapter() {}
 
@@ -183,17 +186,20 @@ final class AccountAdapter {
 
     static DailyUsage read(DayUsageEntry entry) {
         SortedMap<String, Long> tokens = new TreeMap<>();
-        entry.getAccountsList().forEach(one -> tokens.put(one.getAccountId(), one.getTokens()));
+        entry.getAccountsList()
+                .forEach(account -> tokens.put(account.getAccountId(), account.getTokens()));
         return new DailyUsage(entry.getDay(), tokens);
     }
 
-    static void write(AccountRegistry book, PoolSnapshot.Builder snapshot) {
-        snapshot.setAccess(write(book.access())).setDayUsage(write(book.dayUsage()));
-        book.accounts().values().forEach(a -> snapshot.addAccounts(write(a)));
-        book.keys().values().forEach(k -> snapshot.addApiKeys(write(k)));
+    static void write(AccountRegistry registry, PoolSnapshot.Builder snapshot) {
+        snapshot.setAccess(write(registry.access())).setDayUsage(write(registry.dayUsage()));
+        registry.accounts().values().forEach(a -> snapshot.addAccounts(write(a)));
+        registry.keys().values().forEach(k -> snapshot.addApiKeys(write(k)));
     }
 
-    /** Older releases knew no accounts: such a pool serves everybody, as it did. */
+    /**
+     * Reads the accounts. Snapshots from releases without accounts get the default, open access.
+     */
     static AccountRegistry read(PoolSnapshot snapshot) {
         SortedMap<String, Account> accounts = new TreeMap<>();
         snapshot.getAccountsList().forEach(a -> accounts.put(a.getId(), read(a)));

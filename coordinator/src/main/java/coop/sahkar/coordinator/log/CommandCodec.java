@@ -37,13 +37,12 @@ import coop.sahkar.proto.v1.BarrierEntry;
 import coop.sahkar.proto.v1.LogEntry;
 import java.nio.ByteBuffer;
 
-/** Commands as bytes of the log. */
+/** Serializes commands to and from Raft log entries. */
 public final class CommandCodec {
     static final int FORMAT = 1;
 
     private CommandCodec() {}
 
-    /** Writes a command. */
     public static byte[] write(LoggedCommand logged) {
         LogEntry.Builder entry =
                 LogEntry.newBuilder()
@@ -86,9 +85,9 @@ public final class CommandCodec {
     }
 
     /**
-     * Reads a command.
+     * Parses a log entry.
      *
-     * @throws LogFormatException if the bytes are no command of a format known here
+     * @throws LogFormatException if the bytes are not a command in a supported format
      */
     public static LoggedCommand read(ByteBuffer bytes) {
         try {

@@ -28,7 +28,7 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** The parts that log entries and snapshots share, there and back. */
+/** Converts the records shared by log entries and snapshots to and from protobuf. */
 final class EntryAdapter {
     private EntryAdapter() {}
 
@@ -80,7 +80,7 @@ final class EntryAdapter {
         return NoticeEntry.newBuilder()
                 .setModelId(n.modelId())
                 .setAtMillis(n.atMillis())
-                .setGoneAtMillis(n.goneAtMillis())
+                .setGoneAtMillis(n.withdrawnAtMillis())
                 .build();
     }
 
@@ -160,7 +160,7 @@ final class EntryAdapter {
         return CoordinatorEntry.newBuilder()
                 .setId(c.id())
                 .setGateway(c.gateway())
-                .setKnowsLevel(c.knowsLevel())
+                .setKnowsLevel(c.supportedLevel())
                 .setTicketKeyId(c.ticketKeyId())
                 .build();
     }
@@ -174,7 +174,7 @@ final class EntryAdapter {
         return PolicyEntry.newBuilder()
                 .setMaxSessionPositions(p.maxSessionPositions())
                 .setMaxConcurrentGenerations(p.maxConcurrentGenerations())
-                .setDefaultAnswerTokens(p.defaultAnswerTokens())
+                .setDefaultAnswerTokens(p.defaultMaxTokens())
                 .setTicketLifetimeMillis(p.ticketLifetimeMillis())
                 .setLeaseMillis(p.leaseMillis())
                 .setReportIntervalMillis(p.reportIntervalMillis())
@@ -184,7 +184,7 @@ final class EntryAdapter {
                 .setRelayBytesPerSecond(p.relayBytesPerSecond())
                 .setMaxWaitingGenerations(p.maxWaitingGenerations())
                 .setMaxWaitMillis(p.maxWaitMillis())
-                .setRestingSessionMillis(p.restingSessionMillis())
+                .setRestingSessionMillis(p.prefixCacheMillis())
                 .setWithdrawalNoticeSeconds(p.withdrawalNoticeSeconds())
                 .setAuditIntervalMillis(p.auditIntervalMillis())
                 .setLedger(LedgerAdapter.write(p.ledger()))

@@ -20,19 +20,19 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** The ledger's parts of log entries and snapshots, there and back. */
+/** Converts the ledger's parts of log entries and snapshots to and from protobuf. */
 final class LedgerAdapter {
     private LedgerAdapter() {}
 
     static LedgerPolicyEntry write(LedgerPolicy p) {
         return LedgerPolicyEntry.newBuilder()
                 .setPromptPriceMicros(p.promptPriceMicros())
-                .setAnswerPriceMicros(p.answerPriceMicros())
+                .setAnswerPriceMicros(p.completionPriceMicros())
                 .setUsageIntervalMillis(p.usageIntervalMillis())
                 .setHalfLifeMillis(p.halfLifeMillis())
-                .setFloorWeight(p.floorWeight())
-                .setMostWeight(p.mostWeight())
-                .setSteadyMicros(p.steadyMicros())
+                .setFloorWeight(p.minWeight())
+                .setMostWeight(p.maxWeight())
+                .setSteadyMicros(p.halfWeightMicros())
                 .build();
     }
 
@@ -64,7 +64,7 @@ final class LedgerAdapter {
         return WorkEntry.newBuilder()
                 .setName(name)
                 .setPromptTokenBlocks(work.promptTokenBlocks())
-                .setAnswerTokenBlocks(work.answerTokenBlocks())
+                .setAnswerTokenBlocks(work.completionTokenBlocks())
                 .build();
     }
 
@@ -96,23 +96,23 @@ final class LedgerAdapter {
     static LedgerEntry write(Ledger ledger) {
         LedgerEntry.Builder entry = LedgerEntry.newBuilder().setAtMillis(ledger.atMillis());
         ledger.accounts().forEach((name, account) -> entry.addAccounts(write(name, account)));
-        ledger.counted()
+        ledger.lastBatches()
                 .forEach((id, last) ->
                         entry.addCounted(
                                 CountedEntry.newBuilder()
                                         .setCoordinator(id)
                                         .setRun(last.run())
                                         .setSequence(last.sequence())));
-        ledger.kept().forEach(posting -> entry.addKept(write(posting)));
+        ledger.journal().forEach(posting -> entry.addKept(write(posting)));
         ledger.earnings()
-                .forEach((worker, of) ->
+                .forEach((worker, earned) ->
                         entry.addEarnings(
                                 EarningsEntry.newBuilder()
                                         .setWorker(worker)
-                                        .setAccount(of.account())
-                                        .setRecentMicros(of.recentMicros())
-                                        .setFadedAtMillis(of.fadedAtMillis())
-                                        .setWithheldMicros(of.withheldMicros())));
+                                        .setAccount(earned.account())
+                                        .setRecentMicros(earned.recentMicros())
+                                        .setFadedAtMillis(earned.decayedAtMillis())
+                                        .setWithheldMicros(earned.withheldMicros())));
         return entry.build();
     }
 
@@ -121,9 +121,9 @@ final class LedgerAdapter {
                 .setName(name)
                 .setEarnedMicros(account.earnedMicros())
                 .setSpentMicros(account.spentMicros())
-                .setGivenMicros(account.givenMicros())
+                .setGivenMicros(account.contributedMicros())
                 .setUsedMicros(account.usedMicros())
-                .setFadedAtMillis(account.fadedAtMillis())
+                .setFadedAtMillis(account.decayedAtMillis())
                 .build();
     }
 
@@ -152,14 +152,14 @@ final class LedgerAdapter {
         }
         List<Posting> kept = entry.getKeptList().stream().map(LedgerAdapter::read).toList();
         SortedMap<String, Earnings> earnings = new TreeMap<>();
-        for (EarningsEntry of : entry.getEarningsList()) {
+        for (EarningsEntry earned : entry.getEarningsList()) {
             earnings.put(
-                    of.getWorker(),
+                    earned.getWorker(),
                     new Earnings(
-                            of.getAccount(),
-                            of.getRecentMicros(),
-                            of.getFadedAtMillis(),
-                            of.getWithheldMicros()));
+                            earned.getAccount(),
+                            earned.getRecentMicros(),
+                            earned.getFadedAtMillis(),
+                            earned.getWithheldMicros()));
         }
         return new Ledger(entry.getAtMillis(), accounts, counted, kept, earnings);
     }

@@ -1,10 +1,13 @@
 package coop.sahkar.coordinator.log;
 
-/** Bytes that are no log entry, snapshot or manifest of this format; the message is a sentence. */
+/**
+ * Thrown when bytes are not a valid log entry, snapshot or manifest. The message is suitable for
+ * users.
+ */
 public final class LogFormatException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    public LogFormatException(String sentence) {
-        super(sentence);
+    public LogFormatException(String message) {
+        super(message);
     }
 }

@@ -12,14 +12,17 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 
-/** Reads what a coordinator must know of a manifest. Judging it is left to the state's rules. */
+/**
+ * Parses the parts of a manifest that a coordinator needs. Validation is left to {@link
+ * ManifestRules}.
+ */
 public final class ManifestReader {
     private ManifestReader() {}
 
     /**
-     * Reads a manifest from the bytes it was published in.
+     * Parses a manifest from its published bytes.
      *
-     * @throws LogFormatException in a sentence, if they are no manifest or a number overflows
+     * @throws LogFormatException if the bytes are not a manifest or a number overflows
      */
     public static ModelManifest read(byte[] encoded) {
         if (encoded.length > ManifestRules.MAX_MANIFEST_BYTES) {

@@ -21,7 +21,7 @@ import java.util.HexFormat;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** Members and tokens as bytes of log and snapshots, there and back. */
+/** Converts node membership and join tokens to and from protobuf, for log entries and snapshots. */
 final class MembershipAdapter {
     private MembershipAdapter() {}
 
@@ -138,8 +138,8 @@ final class MembershipAdapter {
                 .orElseThrow(() -> new LogFormatException("an entry names role " + number));
     }
 
-    private static ByteString hash(String digits) {
-        return ByteString.copyFrom(HexFormat.of().parseHex(digits));
+    private static ByteString hash(String hex) {
+        return ByteString.copyFrom(HexFormat.of().parseHex(hex));
     }
 
     private static String hash(ByteString bytes) {

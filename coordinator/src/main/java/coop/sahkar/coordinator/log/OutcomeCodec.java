@@ -6,11 +6,11 @@ import coop.sahkar.proto.v1.AppliedEntry;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
-/** What became of a command, as the answer to who proposed it. */
+/** Serializes the result of applying a command, as returned to its proposer. */
 public final class OutcomeCodec {
     private OutcomeCodec() {}
 
-    /** Writes a refusal, or its absence. */
+    /** Serializes a refusal; null means that the command was accepted. */
     public static byte[] write(@Nullable Refusal refusal) {
         AppliedEntry.Builder entry = AppliedEntry.newBuilder();
         if (refusal != null) {
@@ -19,7 +19,7 @@ public final class OutcomeCodec {
         return entry.build().toByteArray();
     }
 
-    /** Reads a refusal; null when the command was accepted. */
+    /** Parses a result. Returns the refusal, or null if the command was accepted. */
     public static @Nullable Refusal read(ByteBuffer bytes) {
         try {
             AppliedEntry entry = AppliedEntry.parseFrom(bytes);

@@ -10,8 +10,8 @@ import java.util.Arrays;
 import java.util.HexFormat;
 
 /**
- * A copy of the replicated state as a file: a line that says what it is, one with the checksum of
- * the rest, and a snapshot.
+ * The backup file format for the replicated state: a magic line, a line with the SHA-256 checksum
+ * of the rest, and a snapshot.
  */
 public final class PoolBackup {
     private static final String FIRST_LINE = "sahkar pool backup 1\n";
@@ -20,7 +20,7 @@ public final class PoolBackup {
 
     private PoolBackup() {}
 
-    /** The file of a state. */
+    /** Returns the contents of a backup file for the state. */
     public static byte[] write(PoolState state) {
         byte[] snapshot = SnapshotCodec.write(state);
         byte[] header = header(snapshot);
@@ -30,9 +30,10 @@ public final class PoolBackup {
     }
 
     /**
-     * Reads such a file.
+     * Parses a backup file.
      *
-     * @throws LogFormatException in a sentence, if it is none, or damaged, or of a newer release
+     * @throws LogFormatException if the file is not a backup, is corrupt or comes from a newer
+     *     release
      */
     public static PoolState read(byte[] file) {
         if (file.length < HEADER_BYTES || !firstLine(file).equals(FIRST_LINE)) {

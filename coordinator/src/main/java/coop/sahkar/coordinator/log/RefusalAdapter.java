@@ -3,7 +3,10 @@ package coop.sahkar.coordinator.log;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.proto.v1.RefusalEntry;
 
-/** Refusals, there and back. Their numbers are part of the format, whatever the enum's order. */
+/**
+ * Converts refusals to and from protobuf. Reason numbers are part of the log format and independent
+ * of the enum's order.
+ */
 final class RefusalAdapter {
     private RefusalAdapter() {}
 

@@ -23,13 +23,12 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** The whole state as bytes: equal states give equal bytes. */
+/** Serializes the whole replicated state. Equal states produce equal bytes. */
 public final class SnapshotCodec {
     private static final int FORMAT = 1;
 
     private SnapshotCodec() {}
 
-    /** Writes a state. */
     public static void write(PoolState state, OutputStream out) throws IOException {
         PoolSnapshot.Builder snapshot =
                 PoolSnapshot.newBuilder()
@@ -52,7 +51,6 @@ public final class SnapshotCodec {
         snapshot.build().writeTo(out);
     }
 
-    /** Writes a state to an array. */
     public static byte[] write(PoolState state) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         try {
@@ -64,9 +62,9 @@ public final class SnapshotCodec {
     }
 
     /**
-     * Reads a state.
+     * Parses a snapshot.
      *
-     * @throws LogFormatException if the bytes are no snapshot of a format known here
+     * @throws LogFormatException if the bytes are not a snapshot in a supported format
      */
     public static PoolState read(InputStream in) throws IOException {
         try {
@@ -76,10 +74,10 @@ public final class SnapshotCodec {
                         "a snapshot has format %d; this release reads format %d: start a newer one"
                                 .formatted(snapshot.getFormat(), FORMAT));
             }
-            if (snapshot.getLevel() > FeatureLevel.KNOWN) {
+            if (snapshot.getLevel() > FeatureLevel.SUPPORTED) {
                 throw new LogFormatException(
                         "a snapshot needs feature level %d; this release knows level %d: start a newer one"
-                                .formatted(snapshot.getLevel(), FeatureLevel.KNOWN));
+                                .formatted(snapshot.getLevel(), FeatureLevel.SUPPORTED));
             }
             return read(snapshot);
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
@@ -92,7 +90,7 @@ public final class SnapshotCodec {
         snapshot.getWorkersList().forEach(w -> workers.put(w.getId(), EntryAdapter.read(w)));
         SortedMap<String, ModelRecord> models = new TreeMap<>();
         snapshot.getModelsList().stream()
-                .map(SnapshotCodec::record)
+                .map(SnapshotCodec::readModel)
                 .forEach(m -> models.put(m.id(), m));
         SortedMap<String, TicketKeyRecord> keys = new TreeMap<>();
         snapshot.getTicketKeysList().forEach(k -> keys.put(k.getKeyId(), EntryAdapter.read(k)));
@@ -126,16 +124,16 @@ public final class SnapshotCodec {
                         model.minStages(),
                         model.publishedAtMillis());
         return EntryAdapter.write(published).toBuilder()
-                .setGoneAtMillis(model.goneAtMillis())
+                .setGoneAtMillis(model.withdrawnAtMillis())
                 .setDraftModel(model.draftModelId())
                 .build();
     }
 
-    private static ModelRecord record(PublishEntry entry) {
+    private static ModelRecord readModel(PublishEntry entry) {
         PublishModel p = EntryAdapter.read(entry);
         return new ModelRecord(p.manifest(), p.sources(), p.minStages(), p.atMillis())
-                .goneAt(entry.getGoneAtMillis())
-                .draftedBy(entry.getDraftModel());
+                .withWithdrawalAt(entry.getGoneAtMillis())
+                .withDraftModel(entry.getDraftModel());
     }
 
     private static AppliedEntry write(AppliedCommand applied) {

@@ -20,7 +20,7 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** Proposals and votes between values and entries of the log. */
+/** Converts proposals and votes to and from protobuf. */
 final class VoteAdapter {
     private VoteAdapter() {}
 
@@ -29,7 +29,7 @@ final class VoteAdapter {
                 ProposalEntry.newBuilder()
                         .setId(p.id())
                         .setAuthor(p.author())
-                        .setWhy(p.why())
+                        .setWhy(p.reason())
                         .setOpenedAtMillis(p.openedAtMillis())
                         .setRules(write(p.rules()));
         p.changes()

@@ -1,5 +1,5 @@
 /**
- * How commands, snapshots and manifests are written as bytes; the only place here that knows their
+ * Serialization of commands, snapshots and manifests. No other coordinator package knows their
  * schema.
  */
 @NullMarked

@@ -5,25 +5,25 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * What the program that runs a coordinator can do on its machine, and the coordinator itself
- * cannot: it knows neither hubs nor model files, nor the disks, certificates and backups around it.
+ * Host operations that the embedding program provides to the coordinator, which itself knows
+ * nothing about model hubs, model files, or the host's disks, certificates and backups.
  */
 public interface OperatorTools {
-    /** Of a program that can do none of it. */
+    /** An implementation that supports no operations. */
     OperatorTools NONE =
             new OperatorTools() {
                 @Override
-                public List<Map<String, Object>> findings() {
+                public List<Map<String, Object>> diagnose() {
                     return List.of();
                 }
 
                 @Override
-                public List<String> files() {
+                public List<String> publishableFiles() {
                     return List.of();
                 }
 
                 @Override
-                public PublishedModel publish(String model, ProgressListener news)
+                public PublishedModel publish(String model, ProgressListener listener)
                         throws IOException {
                     throw new IOException(
                             "This coordinator publishes nothing by itself; 'sahkar publish' does.");
@@ -31,35 +31,35 @@ public interface OperatorTools {
             };
 
     /**
-     * What is wrong with the machine and its pool, the most urgent first, as {@code sahkar doctor
-     * --json} says it. May take seconds.
+     * Returns the problems of this host and its pool, most urgent first, in the format of {@code
+     * sahkar doctor --json}. May take seconds.
      */
-    List<Map<String, Object>> findings() throws InterruptedException;
+    List<Map<String, Object>> diagnose() throws InterruptedException;
 
-    /** The files of this machine that may be published, by their paths. */
-    List<String> files();
+    /** Returns the paths of the local model files that may be published. */
+    List<String> publishableFiles();
 
     /**
-     * Brings a model into the pool. Reads all of it once; an interrupt ends that.
+     * Publishes a model to the pool. Reads the whole file once; an interrupt cancels that.
      *
-     * @param model one of {@link #files}, or what a hub calls it
-     * @throws IOException in a sentence, if it cannot be had or served
+     * @param model one of {@link #publishableFiles}, or a model hub reference
+     * @throws IOException with a message for the user, if the model cannot be fetched or served
      */
-    PublishedModel publish(String model, ProgressListener news)
+    PublishedModel publish(String model, ProgressListener listener)
             throws IOException, InterruptedException;
 
-    /** Hears how a publication gets on. May be called by several threads at once. */
+    /** Receives the progress of a publication. May be called concurrently. */
     interface ProgressListener {
-        /** Something that whoever asked should know. */
-        void note(String sentence);
+        /** Reports a message for the operator. */
+        void onNotice(String message);
 
-        /** So much of the model is read. */
-        void read(long doneBytes, long totalBytes);
+        /** Reports how much of the model has been read. */
+        void onProgress(long doneBytes, long totalBytes);
     }
 
-    /** A model that the pool knows, whose bytes workers can have from here until it is closed. */
+    /** A published model. Workers can download it from this host until it is closed. */
     interface PublishedModel extends AutoCloseable {
-        /** {@code name@digest}. */
+        /** Returns the model id, {@code name@digest}. */
         String modelId();
 
         @Override

@@ -4,15 +4,15 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * How far the publishing of a model is.
+ * The progress of publishing one model.
  *
- * @param id names it at this coordinator
- * @param model as the operator named it
- * @param doneBytes read of it
- * @param totalBytes that are to be read; 0 while nobody knows
- * @param notes what was said of it
- * @param modelId under which the pool knows it; empty before
- * @param problem why it failed, in a sentence; else empty
+ * @param id unique within this coordinator
+ * @param model the name or path that the operator gave
+ * @param doneBytes bytes read so far
+ * @param totalBytes bytes to read; 0 while unknown
+ * @param notes messages for the operator
+ * @param modelId the model's id in the pool; empty until it is registered
+ * @param problem the error message; empty unless it failed
  */
 public record Publication(
         String id,
@@ -24,17 +24,17 @@ public record Publication(
         String modelId,
         String problem) {
 
-    /** What is done for it now. */
+    /** The current step of a publication. */
     public enum Step {
-        /** Another model is read first. */
+        /** Queued behind another model. */
         WAITING,
-        /** The model is looked for, and then read. */
+        /** The model is being resolved and read. */
         READING,
-        /** The pool knows it, and workers fetch their parts. */
+        /** The model is registered and workers are downloading their shards. */
         FETCHING,
-        /** Workers serve every block. */
+        /** Workers serve every layer. */
         SERVED,
-        /** It did not come so far. */
+        /** It failed before the model was served. */
         FAILED,
         /** The operator stopped it. */
         STOPPED
@@ -44,28 +44,28 @@ public record Publication(
         notes = List.copyOf(notes);
     }
 
-    /** Whether it still can be stopped: the pool does not know the model yet. */
-    boolean begins() {
+    /** True until the model is registered with the pool. */
+    boolean isStoppable() {
         return step == Step.WAITING || step == Step.READING;
     }
 
-    /** Whether nothing is done for it any more. */
-    boolean over() {
-        return !begins() && step != Step.FETCHING;
+    /** True if it is served, has failed or was stopped. */
+    boolean isFinished() {
+        return !isStoppable() && step != Step.FETCHING;
     }
 
-    Publication at(Step next) {
+    Publication withStep(Step next) {
         return new Publication(id, model, next, doneBytes, totalBytes, notes, modelId, problem);
     }
 
-    Publication read(long done, long total) {
+    Publication withProgress(long done, long total) {
         return new Publication(id, model, step, done, total, notes, modelId, problem);
     }
 
-    Publication noted(String sentence) {
-        List<String> more = new ArrayList<>(notes);
-        more.add(sentence);
-        return new Publication(id, model, step, doneBytes, totalBytes, more, modelId, problem);
+    Publication withNote(String message) {
+        List<String> updated = new ArrayList<>(notes);
+        updated.add(message);
+        return new Publication(id, model, step, doneBytes, totalBytes, updated, modelId, problem);
     }
 
     Publication published(String newId) {
@@ -73,7 +73,8 @@ public record Publication(
                 id, model, Step.FETCHING, totalBytes, totalBytes, notes, newId, problem);
     }
 
-    Publication failed(String why) {
-        return new Publication(id, model, Step.FAILED, doneBytes, totalBytes, notes, modelId, why);
+    Publication failed(String reason) {
+        return new Publication(
+                id, model, Step.FAILED, doneBytes, totalBytes, notes, modelId, reason);
     }
 }

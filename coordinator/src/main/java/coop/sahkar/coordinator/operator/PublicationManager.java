@@ -17,81 +17,83 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The models that operators have this coordinator publish. Soft: what is under way ends with the
- * coordinator, and is begun anew by whoever wants it. Safe for use by many threads.
+ * Runs the model publications that operators start on this coordinator. Soft state: publications in
+ * progress end with the coordinator and must be started again. Thread-safe.
  */
 public final class PublicationManager implements AutoCloseable {
-    /** Most that are not over. */
-    static final int MOST = 8;
+    static final int MAX_ACTIVE = 8;
 
-    /** So many are remembered. */
-    static final int KEPT = 20;
+    static final int MAX_HISTORY = 20;
 
-    private static final int LOOK_MILLIS = 500;
+    private static final int POLL_INTERVAL_MILLIS = 500;
     private static final Logger LOG = LoggerFactory.getLogger(PublicationManager.class);
 
     private final OperatorTools tools;
-    private final Function<String, Optional<Boolean>> ready;
+    private final Function<String, Optional<Boolean>> readiness;
     private final Time time;
 
-    /** One after the other: a model's vocabulary takes much of a coordinator's memory. */
-    private final Semaphore reading = new Semaphore(1, true);
+    /** Models are read one at a time, because a vocabulary takes much of a coordinator's memory. */
+    private final Semaphore readPermit = new Semaphore(1, true);
 
-    /** The newest first. */
-    private final Deque<Job> runs = new ArrayDeque<>();
+    /** Newest first. */
+    private final Deque<Job> jobs = new ArrayDeque<>();
 
-    private int begun;
+    private int lastId;
 
     /**
-     * @param ready whether the model of an id is served whole; empty if there is none
+     * Creates a manager with no publications.
+     *
+     * @param readiness tells whether all layers of a model id are served; empty for an unknown
+     *     model
      */
     public PublicationManager(
-            OperatorTools tools, Function<String, Optional<Boolean>> ready, Time time) {
+            OperatorTools tools, Function<String, Optional<Boolean>> readiness, Time time) {
         this.tools = tools;
-        this.ready = ready;
+        this.readiness = readiness;
         this.time = time;
     }
 
-    /** All that are remembered, the newest first. */
+    /** Returns the active and recent publications, newest first. */
     public synchronized List<Publication> all() {
-        return runs.stream().map(Job::now).toList();
+        return jobs.stream().map(Job::status).toList();
     }
 
     /**
-     * Begins to publish a model, and does not wait for it.
+     * Starts publishing a model in the background.
      *
-     * @throws IllegalArgumentException in a sentence, if too many are under way
+     * @throws IllegalArgumentException if too many publications are in progress
      */
-    public synchronized Publication begin(String model) {
-        if (runs.stream().filter(run -> !run.now().over()).count() >= MOST) {
+    public synchronized Publication start(String model) {
+        if (jobs.stream().filter(job -> !job.status().isFinished()).count() >= MAX_ACTIVE) {
             throw new IllegalArgumentException(
-                    "%d models are being published already; wait for one of them.".formatted(MOST));
+                    "%d models are being published already; wait for one of them."
+                            .formatted(MAX_ACTIVE));
         }
-        begun++;
-        Job run = new Job(Integer.toString(begun), model);
-        runs.addFirst(run);
-        Iterator<Job> oldest = runs.descendingIterator();
-        while (runs.size() > KEPT && oldest.hasNext()) {
-            if (oldest.next().now().over()) {
+        lastId++;
+        Job job = new Job(Integer.toString(lastId), model);
+        jobs.addFirst(job);
+        Iterator<Job> oldest = jobs.descendingIterator();
+        while (jobs.size() > MAX_HISTORY && oldest.hasNext()) {
+            if (oldest.next().status().isFinished()) {
                 oldest.remove();
             }
         }
-        run.thread.start();
-        return run.now();
+        job.thread.start();
+        return job.status();
     }
 
     /**
-     * Stops one before the pool knows its model.
+     * Cancels a publication whose model is not registered yet.
      *
-     * @throws IllegalArgumentException in a sentence, if there is none, or it is too late
+     * @throws IllegalArgumentException if the id is unknown or the model is already registered
      */
     public Publication stop(String id) {
-        return run(id).stop();
+        return findJob(id).stop();
     }
 
-    private synchronized Job run(String id) {
-        return runs.stream()
-                .filter(run -> run.now().id().equals(id))
+    private synchronized Job findJob(String id) {
+        return jobs.stream()
+                .filter(job -> job.status().id().equals(id))
                 .findFirst()
                 .orElseThrow(() ->
                         new IllegalArgumentException(
@@ -100,99 +102,102 @@ public final class PublicationManager implements AutoCloseable {
 
     @Override
     public synchronized void close() {
-        runs.forEach(run -> run.thread.interrupt());
+        jobs.forEach(job -> job.thread.interrupt());
     }
 
-    /** One of them, which its thread takes from step to step. */
+    /** One publication and the thread that runs it. */
     private final class Job implements ProgressListener {
         private final Thread thread;
-        private Publication now;
+        private Publication status;
 
         Job(String id, String model) {
-            now = new Publication(id, model, Step.WAITING, 0, 0, List.of(), "", "");
+            status = new Publication(id, model, Step.WAITING, 0, 0, List.of(), "", "");
             thread = Thread.ofVirtual().name("publish-" + id).unstarted(this::publish);
         }
 
-        synchronized Publication now() {
-            return now;
+        synchronized Publication status() {
+            return status;
         }
 
         synchronized Publication stop() {
-            if (!now.begins()) {
+            if (!status.isStoppable()) {
                 throw new IllegalArgumentException(
                         "It is too late to stop this; a model that the pool knows can be withdrawn.");
             }
-            now = now.at(Step.STOPPED);
+            status = status.withStep(Step.STOPPED);
             thread.interrupt();
-            return now;
+            return status;
         }
 
         private void publish() {
-            try (PublishedModel published = bring()) {
-                known(published.modelId());
+            try (PublishedModel published = readAndRegister()) {
+                onRegistered(published.modelId());
                 awaitWorkers(published.modelId());
             } catch (InterruptedException e) {
-                end("The coordinator ended meanwhile.");
+                fail("The coordinator ended meanwhile.");
             } catch (IOException e) {
-                end(String.valueOf(e.getMessage()));
-            } catch (RuntimeException bug) {
-                LOG.error("a model could not be published", bug);
-                end("This is a fault of the coordinator; its log says more.");
+                fail(String.valueOf(e.getMessage()));
+            } catch (RuntimeException e) {
+                LOG.error("a model could not be published", e);
+                fail("This is a fault of the coordinator; its log says more.");
             }
         }
 
-        private PublishedModel bring() throws IOException, InterruptedException {
-            reading.acquire();
+        private PublishedModel readAndRegister() throws IOException, InterruptedException {
+            readPermit.acquire();
             try {
-                step(Step.READING);
-                return tools.publish(now().model(), this);
+                advanceTo(Step.READING);
+                return tools.publish(status().model(), this);
             } finally {
-                reading.release();
+                readPermit.release();
             }
         }
 
-        /** From now on it cannot be stopped; whoever did so a moment ago was too late already. */
-        private synchronized void known(String modelId) {
-            if (now.over()) {
+        /**
+         * Marks the model as registered. It can no longer be stopped, and a stop that raced with
+         * registration is ignored.
+         */
+        private synchronized void onRegistered(String modelId) {
+            if (status.isFinished()) {
                 var _ = Thread.interrupted();
             }
-            now = now.published(modelId);
+            status = status.published(modelId);
         }
 
-        /** The bytes are needed until then. */
+        /** Waits until the model is fully served; until then workers download it from this host. */
         private void awaitWorkers(String modelId) throws InterruptedException {
-            Optional<Boolean> whole = ready.apply(modelId);
-            while (whole.isPresent() && !whole.get()) {
-                time.sleep(LOOK_MILLIS, TimeUnit.MILLISECONDS);
-                whole = ready.apply(modelId);
+            Optional<Boolean> served = readiness.apply(modelId);
+            while (served.isPresent() && !served.get()) {
+                time.sleep(POLL_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+                served = readiness.apply(modelId);
             }
-            if (whole.isPresent()) {
-                step(Step.SERVED);
+            if (served.isPresent()) {
+                advanceTo(Step.SERVED);
             } else {
-                end("It was withdrawn from the pool.");
+                fail("It was withdrawn from the pool.");
             }
         }
 
-        private synchronized void step(Step next) {
-            if (!now.over()) {
-                now = now.at(next);
+        private synchronized void advanceTo(Step next) {
+            if (!status.isFinished()) {
+                status = status.withStep(next);
             }
         }
 
-        private synchronized void end(String why) {
-            if (!now.over()) {
-                now = now.failed(why);
+        private synchronized void fail(String reason) {
+            if (!status.isFinished()) {
+                status = status.failed(reason);
             }
         }
 
         @Override
-        public synchronized void note(String sentence) {
-            now = now.noted(sentence);
+        public synchronized void onNotice(String message) {
+            status = status.withNote(message);
         }
 
         @Override
-        public synchronized void read(long doneBytes, long totalBytes) {
-            now = now.read(doneBytes, totalBytes);
+        public synchronized void onProgress(long doneBytes, long totalBytes) {
+            status = status.withProgress(doneBytes, totalBytes);
         }
     }
 }

@@ -1,4 +1,4 @@
-/** What operators have a coordinator's own machine do from a browser. */
+/** Operations on the coordinator's host that operators start from the web UI. */
 @NullMarked
 package coop.sahkar.coordinator.operator;
 

@@ -4,80 +4,83 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Requests, tokens and waiting of the last day, minute by minute, at one coordinator. Pure; owned
- * by one thread.
+ * A per-minute history of requests, tokens and queue length at one coordinator for the last day.
+ * Has no clock; confined to one thread.
  */
 public final class ActivityHistory {
-    static final int HOUR = 60;
-    static final int DAY = 24 * HOUR;
+    static final int MINUTES_PER_HOUR = 60;
+    static final int MINUTES_PER_DAY = 24 * MINUTES_PER_HOUR;
 
-    private final long[] requests = new long[DAY];
-    private final long[] tokens = new long[DAY];
-    private final int[] waiting = new int[DAY];
+    private final long[] requests = new long[MINUTES_PER_DAY];
+    private final long[] tokens = new long[MINUTES_PER_DAY];
+    private final int[] waiting = new int[MINUTES_PER_DAY];
     private long minute = Long.MIN_VALUE;
-    private long requestsBefore;
-    private long tokensBefore;
+    private long lastRequests;
+    private long lastTokens;
 
     /**
-     * What was used in a time.
+     * The usage in one interval.
      *
-     * @param waiting most requests that were seen waiting at once
+     * @param waiting the peak number of queued requests
      */
     public record Bucket(long requests, long tokens, int waiting) {}
 
     /**
-     * Takes a look.
+     * Records a sample.
      *
-     * @param nowMinute minutes since 1970; they never go back
-     * @param allRequests answered since the coordinator started
-     * @param allTokens written since then
-     * @param waitingNow requests that wait for room
+     * @param nowMinute minutes since the Unix epoch; an earlier value counts as the current minute
+     * @param totalRequests requests completed since the coordinator started
+     * @param totalTokens tokens generated since then
+     * @param waitingNow requests waiting for capacity
      */
-    public void look(long nowMinute, long allRequests, long allTokens, int waitingNow) {
+    public void sample(long nowMinute, long totalRequests, long totalTokens, int waitingNow) {
         long now = Math.max(nowMinute, minute);
-        long first = minute == Long.MIN_VALUE ? now : Math.max(minute + 1, now - DAY + 1);
-        for (long passed = first; passed <= now; passed++) {
-            int at = at(passed);
-            requests[at] = 0;
-            tokens[at] = 0;
-            waiting[at] = 0;
+        long first =
+                minute == Long.MIN_VALUE ? now : Math.max(minute + 1, now - MINUTES_PER_DAY + 1);
+        for (long elapsedMinute = first; elapsedMinute <= now; elapsedMinute++) {
+            int slot = slot(elapsedMinute);
+            requests[slot] = 0;
+            tokens[slot] = 0;
+            waiting[slot] = 0;
         }
         minute = now;
-        int at = at(now);
-        requests[at] += allRequests - requestsBefore;
-        tokens[at] += allTokens - tokensBefore;
-        waiting[at] = Math.max(waiting[at], waitingNow);
-        requestsBefore = allRequests;
-        tokensBefore = allTokens;
+        int slot = slot(now);
+        requests[slot] += totalRequests - lastRequests;
+        tokens[slot] += totalTokens - lastTokens;
+        waiting[slot] = Math.max(waiting[slot], waitingNow);
+        lastRequests = totalRequests;
+        lastTokens = totalTokens;
     }
 
-    /** The last hour by minutes, oldest first; the last of them is not over. */
-    public List<Bucket> hour() {
-        return sums(HOUR, 1);
+    /** Returns the last hour by minute, oldest first. The last minute is incomplete. */
+    public List<Bucket> lastHour() {
+        return buckets(MINUTES_PER_HOUR, 1);
     }
 
-    /** The last day by hours, oldest first; the last of them ends now. */
-    public List<Bucket> day() {
-        return sums(DAY / HOUR, HOUR);
+    /** Returns the last day by hour, oldest first. The last hour ends now. */
+    public List<Bucket> lastDay() {
+        return buckets(MINUTES_PER_DAY / MINUTES_PER_HOUR, MINUTES_PER_HOUR);
     }
 
-    private List<Bucket> sums(int count, int length) {
-        List<Bucket> sums = new ArrayList<>(count);
+    private List<Bucket> buckets(int count, int bucketMinutes) {
+        List<Bucket> buckets = new ArrayList<>(count);
         for (int i = count; i > 0; i--) {
-            long asked = 0;
-            long written = 0;
-            int most = 0;
-            for (long m = minute - (long) i * length + 1; m <= minute - (i - 1L) * length; m++) {
-                asked += requests[at(m)];
-                written += tokens[at(m)];
-                most = Math.max(most, waiting[at(m)]);
+            long requestSum = 0;
+            long tokenSum = 0;
+            int maxWaiting = 0;
+            for (long m = minute - (long) i * bucketMinutes + 1;
+                    m <= minute - (i - 1L) * bucketMinutes;
+                    m++) {
+                requestSum += requests[slot(m)];
+                tokenSum += tokens[slot(m)];
+                maxWaiting = Math.max(maxWaiting, waiting[slot(m)]);
             }
-            sums.add(new Bucket(asked, written, most));
+            buckets.add(new Bucket(requestSum, tokenSum, maxWaiting));
         }
-        return sums;
+        return buckets;
     }
 
-    private static int at(long minute) {
-        return Math.floorMod(minute, DAY);
+    private static int slot(long minute) {
+        return Math.floorMod(minute, MINUTES_PER_DAY);
     }
 }

@@ -19,25 +19,28 @@ import java.util.zip.GZIPOutputStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files that make up the pages: our own beside this class, and those of libraries, which come
- * as WebJars. All are read and compressed once. Their addresses bear a digest of all of them, so
- * that browsers may keep them for ever.
+ * The static files of the web UI: the resources in this package and libraries from WebJars. All are
+ * read and compressed once. Their URLs contain a digest of all files, so browsers can cache them
+ * indefinitely.
  */
 public final class PageFiles {
-    /** The page itself; all others are named by it. */
+    /** The HTML page that references all other files. */
     private static final String SHELL = "index.html";
 
-    private static final String DIGEST = "{digest}";
+    private static final String DIGEST_PLACEHOLDER = "{digest}";
 
-    /** Where the page names the modules: else a browser learns of each from the one before. */
-    private static final String MODULES = "<!-- modules -->";
+    /**
+     * Replaced with preload links; without them a browser discovers each module only from its
+     * importer.
+     */
+    private static final String PRELOAD_PLACEHOLDER = "<!-- modules -->";
 
-    private static final String MODULE =
-            "<link rel=\"modulepreload\" href=\"page/" + DIGEST + "/%s\" />";
+    private static final String PRELOAD_LINK =
+            "<link rel=\"modulepreload\" href=\"page/" + DIGEST_PLACEHOLDER + "/%s\" />";
 
     private static final int DIGEST_BYTES = 8;
 
-    private static final String[] OWN = {
+    private static final String[] APP_FILES = {
         "answer.js",
         "app.js",
         "asking.js",
@@ -85,7 +88,7 @@ public final class PageFiles {
     private final String digest;
     private final PageFile shell;
 
-    /** A file of a WebJar, and what it is called here. */
+    /** A file in a WebJar and the name under which it is served. */
     private record WebJarFile(String name, String group, String jar, String path) {}
 
     /**
@@ -101,10 +104,10 @@ public final class PageFiles {
         this.shell = shell;
     }
 
-    /** Reads all of them. */
+    /** Reads and compresses all files. */
     public static PageFiles read() {
         Map<String, byte[]> all = new LinkedHashMap<>();
-        for (String name : OWN) {
+        for (String name : APP_FILES) {
             all.put(name, bytes(name));
         }
         LIBRARIES.forEach(library -> all.put(library.name(), bytes(library)));
@@ -113,30 +116,30 @@ public final class PageFiles {
         all.values().forEach(hash::update);
         String digest = HexFormat.of().formatHex(hash.digest(page), 0, DIGEST_BYTES);
         String modules =
-                Stream.of(OWN)
+                Stream.of(APP_FILES)
                         .filter(name -> name.endsWith(".js"))
-                        .map(MODULE::formatted)
+                        .map(PRELOAD_LINK::formatted)
                         .collect(Collectors.joining());
         String shell =
                 new String(page, StandardCharsets.UTF_8)
-                        .replace(MODULES, modules)
-                        .replace(DIGEST, digest);
+                        .replace(PRELOAD_PLACEHOLDER, modules)
+                        .replace(DIGEST_PLACEHOLDER, digest);
         Map<String, PageFile> files = new LinkedHashMap<>();
         all.forEach((name, bytes) -> files.put(name, file(name, bytes)));
         return new PageFiles(files, digest, file(SHELL, shell.getBytes(StandardCharsets.UTF_8)));
     }
 
-    /** The page. */
+    /** Returns the HTML page. */
     public PageFile shell() {
         return shell;
     }
 
-    /** Digest of all files, a part of their addresses. */
+    /** Returns the digest of all files, which is part of their URLs. */
     public String digest() {
         return digest;
     }
 
-    /** A file that the page names; null if there is none of this name. */
+    /** Returns a script or stylesheet by name, or null if there is none. */
     public @Nullable PageFile file(String name) {
         return files.get(name);
     }
@@ -153,9 +156,9 @@ public final class PageFiles {
 
     private static byte[] bytes(WebJarFile library) {
         Properties jar = new Properties();
-        String described =
+        String pomPath =
                 "/META-INF/maven/%s/%s/pom.properties".formatted(library.group(), library.jar());
-        try (InputStream stream = open(described)) {
+        try (InputStream stream = open(pomPath)) {
             jar.load(stream);
         } catch (IOException e) {
             throw new UncheckedIOException(e);

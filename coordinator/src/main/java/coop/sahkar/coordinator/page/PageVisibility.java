@@ -1,11 +1,13 @@
 package coop.sahkar.coordinator.page;
 
-/** What a visitor without a key may see of a pool. Who shows a key sees {@link #NAMES}. */
+/**
+ * How much of the pool an anonymous visitor may see. Callers with an API key see {@link #NAMES}.
+ */
 public enum PageVisibility {
-    /** Not even how many machines there are. */
+    /** Nothing, not even the number of workers. */
     NOTHING,
-    /** Models, machines and events; machines by a label that says nothing of them. */
+    /** Models, workers and events, with workers under pseudonyms. */
     POOL,
-    /** The same with the names that donors gave their machines. */
+    /** Like {@link #POOL}, with the names that donors gave their workers. */
     NAMES
 }

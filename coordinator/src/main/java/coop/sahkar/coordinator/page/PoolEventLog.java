@@ -14,45 +14,45 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /**
- * What happened in a pool, as one coordinator saw it from one look to the next. Soft: it begins
- * anew with the coordinator. Owned by one thread.
+ * Recent pool events, derived by comparing successive status snapshots at one coordinator. Soft
+ * state that starts empty with the coordinator. Confined to one thread.
  */
 public final class PoolEventLog {
-    static final int MOST_EVENTS = 40;
+    static final int MAX_EVENTS = 40;
 
-    /** Of so many machines that do the same at once, one event tells. */
-    static final int CROWD = 5;
+    /** The same change on at least this many workers at once is reported as a single event. */
+    static final int GROUP_THRESHOLD = 5;
 
     private final Deque<Event> events = new ArrayDeque<>();
-    private SortedMap<String, StateSince> stays = new TreeMap<>();
-    private boolean begun;
+    private SortedMap<String, StateSince> workerStates = new TreeMap<>();
+    private boolean hasBaseline;
     private long repaired;
     private long failed;
 
-    /** What can happen. */
+    /** The kinds of event. The names appear in JSON. */
     public enum EventType {
-        /** A machine came. */
+        /** A worker came online. */
         JOINED,
-        /** It is gone. */
+        /** A worker went offline. */
         LEFT,
-        /** It will be gone soon, and hands over what it does. */
+        /** A worker is handing over its shards before it shuts down. */
         LEAVING,
-        /** It was found to compute wrongly, and is kept out. */
+        /** A worker was excluded for computing wrong results. */
         EXCLUDED,
-        /** An answer lost machines and went on with others. */
+        /** A generation lost workers and continued on others. */
         REPAIRED,
-        /** An answer lost machines, and there were no others to go on with. */
+        /** A generation lost workers and failed because there were no replacements. */
         BROKEN_OFF
     }
 
     /**
-     * One line of the diary.
+     * One entry of the log.
      *
      * @param atMillis Unix time
-     * @param machines ids of whom it is about; the first few of a crowd
-     * @param count how many there are
+     * @param machines the ids of the affected workers; empty for a grouped event
+     * @param count the number of workers
      */
-    public record Event(long atMillis, EventType what, List<String> machines, int count) {}
+    public record Event(long atMillis, EventType type, List<String> machines, int count) {}
 
     private enum State {
         HERE,
@@ -61,33 +61,34 @@ public final class PoolEventLog {
         EXCLUDED
     }
 
-    private record StateSince(State standing, long sinceMillis) {}
+    private record StateSince(State state, long sinceMillis) {}
 
-    /** Compares the pool with what it was. */
-    public void look(PoolStatus status, long nowMillis) {
-        SortedMap<String, StateSince> now = new TreeMap<>();
-        SortedMap<EventType, List<String>> news = new TreeMap<>();
+    /** Adds events for the changes since the previous status. */
+    public void update(PoolStatus status, long nowMillis) {
+        SortedMap<String, StateSince> current = new TreeMap<>();
+        SortedMap<EventType, List<String>> changes = new TreeMap<>();
         for (WorkerStatus worker : status.getWorkersList()) {
             String id = worker.getHello().getWorkerId();
-            State standing = standing(worker);
-            StateSince before = stays.get(id);
-            State was = before == null ? State.AWAY : before.standing();
-            // Who is leaving has been here since it came.
-            boolean goesOn = was == standing || standing == State.LEAVING;
-            long since = before != null && goesOn ? before.sinceMillis() : nowMillis;
-            now.put(id, new StateSince(standing, since));
-            if (begun && was != standing) {
-                news.computeIfAbsent(what(standing), _ -> new ArrayList<>()).add(id);
+            State state = stateOf(worker);
+            StateSince previous = workerStates.get(id);
+            State previousState = previous == null ? State.AWAY : previous.state();
+            // A leaving worker keeps the time at which it came online.
+            boolean unchanged = previousState == state || state == State.LEAVING;
+            long since = previous != null && unchanged ? previous.sinceMillis() : nowMillis;
+            current.put(id, new StateSince(state, since));
+            if (hasBaseline && previousState != state) {
+                changes.computeIfAbsent(eventType(state), _ -> new ArrayList<>()).add(id);
             }
         }
-        news.forEach((what, machines) -> tell(what, machines, nowMillis));
-        boolean anybody = status.getWorkersList().stream().anyMatch(WorkerStatus::getPresent);
-        repairs(status.getRepairs(), anybody, nowMillis);
-        stays = now;
-        begun = true;
+        changes.forEach((type, machines) -> addEvent(type, machines, nowMillis));
+        boolean anyWorkerPresent =
+                status.getWorkersList().stream().anyMatch(WorkerStatus::getPresent);
+        addRepairEvents(status.getRepairs(), anyWorkerPresent, nowMillis);
+        workerStates = current;
+        hasBaseline = true;
     }
 
-    private static State standing(WorkerStatus worker) {
+    private static State stateOf(WorkerStatus worker) {
         if (!worker.getExcluded().isEmpty()) {
             return State.EXCLUDED;
         }
@@ -97,8 +98,8 @@ public final class PoolEventLog {
         return worker.getPresent() ? State.HERE : State.AWAY;
     }
 
-    private static EventType what(State is) {
-        return switch (is) {
+    private static EventType eventType(State state) {
+        return switch (state) {
             case HERE -> EventType.JOINED;
             case LEAVING -> EventType.LEAVING;
             case AWAY -> EventType.LEFT;
@@ -106,58 +107,62 @@ public final class PoolEventLog {
         };
     }
 
-    private void repairs(RepairsStatus repairs, boolean anybody, long nowMillis) {
-        if (begun) {
-            List<RepairStatus> last = repairs.getLastList();
-            newest(last, RepairStage.REPAIR_STAGE_FAILED, repairs.getFailed() - failed)
-                    .filter(repair -> last.stream().noneMatch(other -> follows(other, repair)))
-                    .forEach(repair -> tell(EventType.BROKEN_OFF, repair, nowMillis));
-            newest(last, RepairStage.REPAIR_STAGE_FINISHED, repairs.getFinished() - repaired)
-                    .filter(_ -> anybody) // it went on, and those are gone too by now
-                    .forEach(repair -> tell(EventType.REPAIRED, repair, nowMillis));
+    private void addRepairEvents(RepairsStatus repairs, boolean anyWorkerPresent, long nowMillis) {
+        if (hasBaseline) {
+            List<RepairStatus> recent = repairs.getLastList();
+            newest(recent, RepairStage.REPAIR_STAGE_FAILED, repairs.getFailed() - failed)
+                    .filter(repair -> recent.stream().noneMatch(other -> isRetryOf(other, repair)))
+                    .forEach(repair -> addEvent(EventType.BROKEN_OFF, repair, nowMillis));
+            newest(recent, RepairStage.REPAIR_STAGE_FINISHED, repairs.getFinished() - repaired)
+                    .filter(_ -> anyWorkerPresent) // Skip if the replacement workers are gone too.
+                    .forEach(repair -> addEvent(EventType.REPAIRED, repair, nowMillis));
         }
         repaired = repairs.getFinished();
         failed = repairs.getFailed();
     }
 
     private static Stream<RepairStatus> newest(
-            List<RepairStatus> last, RepairStage stage, long count) {
-        return last.stream().filter(repair -> repair.getStage() == stage).limit(Math.max(0, count));
+            List<RepairStatus> recent, RepairStage stage, long count) {
+        return recent.stream()
+                .filter(repair -> repair.getStage() == stage)
+                .limit(Math.max(0, count));
     }
 
-    /** Whether the same answer may have been repaired once more, so that it went on. */
-    private static boolean follows(RepairStatus later, RepairStatus repair) {
+    /**
+     * True if {@code later} may be a further repair of the same generation, which then continued.
+     */
+    private static boolean isRetryOf(RepairStatus later, RepairStatus repair) {
         return later.getEpoch() > repair.getEpoch()
                 && later.getModelId().equals(repair.getModelId());
     }
 
-    private void tell(EventType what, RepairStatus repair, long nowMillis) {
-        add(new Event(nowMillis, what, List.copyOf(repair.getLostWorkersList()), 1));
+    private void addEvent(EventType type, RepairStatus repair, long nowMillis) {
+        add(new Event(nowMillis, type, List.copyOf(repair.getLostWorkersList()), 1));
     }
 
-    private void tell(EventType what, List<String> machines, long nowMillis) {
-        if (machines.size() >= CROWD) {
-            add(new Event(nowMillis, what, List.of(), machines.size()));
+    private void addEvent(EventType type, List<String> machines, long nowMillis) {
+        if (machines.size() >= GROUP_THRESHOLD) {
+            add(new Event(nowMillis, type, List.of(), machines.size()));
         } else {
-            machines.forEach(id -> add(new Event(nowMillis, what, List.of(id), 1)));
+            machines.forEach(id -> add(new Event(nowMillis, type, List.of(id), 1)));
         }
     }
 
     private void add(Event event) {
         events.addFirst(event);
-        if (events.size() > MOST_EVENTS) {
+        if (events.size() > MAX_EVENTS) {
             events.removeLast();
         }
     }
 
-    /** The newest events, newest first. */
+    /** Returns the recent events, newest first. */
     public List<Event> events() {
         return List.copyOf(events);
     }
 
-    /** Unix time since which a machine is here or away; 0 when it is not known. */
+    /** Returns the Unix time since which a worker has been online or offline; 0 if unknown. */
     public long sinceMillis(String workerId) {
-        StateSince stay = stays.get(workerId);
-        return stay == null ? 0 : stay.sinceMillis();
+        StateSince entry = workerStates.get(workerId);
+        return entry == null ? 0 : entry.sinceMillis();
     }
 }

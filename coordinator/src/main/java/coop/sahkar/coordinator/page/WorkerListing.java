@@ -13,82 +13,84 @@ import java.util.Map;
 import java.util.function.ToLongFunction;
 import java.util.function.UnaryOperator;
 
-/** The pool's machines in the order in which they are shown, a page at a time. For one thread. */
+/** The sorted, paginated list of workers shown in the web UI. Not thread-safe. */
 public final class WorkerListing {
-    /** Most machines of one page. */
-    public static final int MOST = 200;
+    public static final int MAX_PAGE_SIZE = 200;
 
     private final PoolStatus status;
 
-    /** Whether there is something that nobody serves, or nothing to serve. */
-    private final boolean lacking;
+    /** True if some layers are not served, or if there is no model. */
+    private final boolean coverageIncomplete;
 
     private List<WorkerStatus> ordered = List.of();
-    private final UnaryOperator<String> names;
-    private final ToLongFunction<String> since;
+    private final UnaryOperator<String> displayNames;
+    private final ToLongFunction<String> sinceMillis;
 
-    /** What a machine does, or why it does nothing; the order in which they are shown. */
+    /** What a worker is doing, or why it is idle, in display order. The names appear in JSON. */
     public enum WorkerActivity {
-        /** Answers flow through it. */
+        /** It serves at least one shard. */
         SERVING,
-        /** It fetches or loads what it is to serve. */
+        /** It is downloading or loading its shards. */
         PREPARING,
-        /** It could not fetch or load that, and tries again. */
+        /** Downloading or loading failed and is being retried. */
         FAILING,
-        /** Nobody reaches it. */
+        /** Peers cannot connect to it. */
         UNREACHABLE,
-        /** Others have all that the pool needs; it is a reserve. */
+        /** It is in reserve, because other workers cover all models. */
         SPARE,
-        /** It has nothing to do: there is no model, or one that the pool has no room for. */
+        /** It is idle because there is no model, or the pool lacks the memory for one. */
         WAITING,
-        /** It hands over what it does. */
+        /** It is handing over its shards before it shuts down. */
         LEAVING,
-        /** It was found to compute wrongly. */
+        /** It was excluded for computing wrong results. */
         EXCLUDED,
-        /** It is not here. */
+        /** It is offline. */
         AWAY
     }
 
-    private record Row(WorkerActivity doing, WorkerStatus worker) {}
+    private record Row(WorkerActivity activity, WorkerStatus worker) {}
 
     /**
-     * @param names what whoever looks calls a machine, by its id
-     * @param since Unix time since which a machine is as it is, by its id; 0 when not known
+     * Creates a listing from a pool status.
+     *
+     * @param displayNames maps a worker id to the name that the viewer may see
+     * @param sinceMillis maps a worker id to the Unix time of its last state change; 0 if unknown
      */
     public WorkerListing(
-            PoolStatus status, UnaryOperator<String> names, ToLongFunction<String> since) {
-        this.names = names;
-        this.since = since;
+            PoolStatus status,
+            UnaryOperator<String> displayNames,
+            ToLongFunction<String> sinceMillis) {
+        this.displayNames = displayNames;
+        this.sinceMillis = sinceMillis;
         this.status = status;
-        this.lacking =
+        this.coverageIncomplete =
                 status.getModelsCount() == 0
                         || status.getModelsList().stream()
                                 .anyMatch(model -> model.getMissingCount() > 0);
     }
 
-    /** Sorted when first somebody wants a page: a large pool takes its time. */
+    /** Sorts lazily, because sorting a large pool is slow. */
     private List<WorkerStatus> ordered() {
         if (ordered.isEmpty()) {
             ordered =
                     status.getWorkersList().stream()
-                            .map(worker -> new Row(doing(worker), worker))
+                            .map(worker -> new Row(activity(worker), worker))
                             .sorted(
-                                    Comparator.comparing(Row::doing)
-                                            .thenComparing(shown ->
-                                                    shown.worker().getHello().getWorkerId()))
+                                    Comparator.comparing(Row::activity)
+                                            .thenComparing(
+                                                    row -> row.worker().getHello().getWorkerId()))
                             .map(Row::worker)
                             .toList();
         }
         return ordered;
     }
 
-    /** All the memory that it lends: the machine's own and that of its graphics cards. */
-    public static long lentBytes(WorkerStatus worker) {
+    /** Returns the host and GPU memory that a worker contributes. */
+    public static long contributedBytes(WorkerStatus worker) {
         return worker.getHello().getMemoryBytes() + worker.getCardBytes();
     }
 
-    /** What it does, or why it does nothing. */
-    static WorkerActivity doing(WorkerStatus worker) {
+    static WorkerActivity activity(WorkerStatus worker) {
         if (!worker.getExcluded().isEmpty()) {
             return WorkerActivity.EXCLUDED;
         }
@@ -98,18 +100,18 @@ public final class WorkerListing {
         if (!worker.getPresent()) {
             return WorkerActivity.AWAY;
         }
-        WorkerActivity doing = WorkerActivity.SPARE;
+        WorkerActivity activity = WorkerActivity.SPARE;
         for (ShardReport shard : worker.getShardsList()) {
-            WorkerActivity one = part(shard.getState());
-            doing = one.compareTo(doing) < 0 ? one : doing;
+            WorkerActivity shardActivity = activityOf(shard.getState());
+            activity = shardActivity.compareTo(activity) < 0 ? shardActivity : activity;
         }
         return switch (worker.getReach()) {
             case REACH_STATE_TESTING, REACH_STATE_UNREACHABLE -> WorkerActivity.UNREACHABLE;
-            default -> doing;
+            default -> activity;
         };
     }
 
-    private static WorkerActivity part(ShardState state) {
+    private static WorkerActivity activityOf(ShardState state) {
         return switch (state) {
             case SHARD_STATE_SERVING, SHARD_STATE_DRAINING -> WorkerActivity.SERVING;
             case SHARD_STATE_FETCHING, SHARD_STATE_LOADING -> WorkerActivity.PREPARING;
@@ -119,47 +121,49 @@ public final class WorkerListing {
     }
 
     /**
-     * A page of them.
+     * Returns one page of workers as JSON fields.
      *
-     * @param first number of the first, from 0
-     * @param count at most so many, and at most {@link #MOST}
-     * @param search a part of their names, or what they do: among ten thousand, the few that need
-     *     somebody are on no first page; empty for all
+     * @param first the zero-based offset
+     * @param count the page size, capped at {@link #MAX_PAGE_SIZE}
+     * @param search a name substring or an activity, which finds the few workers that need
+     *     attention in a large pool; empty for all
      */
     public Map<String, Object> page(int first, int count, String search) {
-        String wanted = search.toLowerCase(Locale.ROOT);
-        List<WorkerStatus> found =
-                wanted.isEmpty()
+        String query = search.toLowerCase(Locale.ROOT);
+        List<WorkerStatus> matches =
+                query.isEmpty()
                         ? ordered()
                         : ordered().stream()
                                 .filter(worker ->
-                                        name(worker).contains(wanted)
-                                                || does(worker).equals(wanted))
+                                        searchName(worker).contains(query)
+                                                || activityLabel(worker).equals(query))
                                 .toList();
-        int from = Math.clamp(first, 0, found.size());
-        int end = Math.min(found.size(), from + Math.clamp(count, 0, MOST));
+        int from = Math.clamp(first, 0, matches.size());
+        int end = Math.min(matches.size(), from + Math.clamp(count, 0, MAX_PAGE_SIZE));
         List<Map<String, Object>> data = new ArrayList<>();
-        found.subList(from, end).forEach(worker -> data.add(machine(worker)));
+        matches.subList(from, end).forEach(worker -> data.add(workerJson(worker)));
         Map<String, Object> page = new LinkedHashMap<>();
         page.put("object", "list");
-        page.put("total", found.size());
+        page.put("total", matches.size());
         page.put("first", from);
         page.put("data", data);
         return page;
     }
 
-    private String name(WorkerStatus worker) {
-        return names.apply(worker.getHello().getWorkerId()).toLowerCase(Locale.ROOT);
+    private String searchName(WorkerStatus worker) {
+        return displayNames.apply(worker.getHello().getWorkerId()).toLowerCase(Locale.ROOT);
     }
 
-    private String does(WorkerStatus worker) {
-        WorkerActivity doing = doing(worker);
-        WorkerActivity why =
-                doing == WorkerActivity.SPARE && lacking ? WorkerActivity.WAITING : doing;
-        return why.name().toLowerCase(Locale.ROOT);
+    private String activityLabel(WorkerStatus worker) {
+        WorkerActivity activity = activity(worker);
+        WorkerActivity effective =
+                activity == WorkerActivity.SPARE && coverageIncomplete
+                        ? WorkerActivity.WAITING
+                        : activity;
+        return effective.name().toLowerCase(Locale.ROOT);
     }
 
-    private Map<String, Object> machine(WorkerStatus worker) {
+    private Map<String, Object> workerJson(WorkerStatus worker) {
         var hello = worker.getHello();
         long cells = 0;
         long reserved = 0;
@@ -170,10 +174,10 @@ public final class WorkerListing {
             sessions += shard.getSessions();
         }
         Map<String, Object> fields = new LinkedHashMap<>();
-        fields.put("machine", names.apply(hello.getWorkerId()));
-        fields.put("doing", does(worker));
-        fields.put("since", since.applyAsLong(hello.getWorkerId()) / 1_000);
-        fields.put("memory_bytes", lentBytes(worker));
+        fields.put("machine", displayNames.apply(hello.getWorkerId()));
+        fields.put("doing", activityLabel(worker));
+        fields.put("since", sinceMillis.applyAsLong(hello.getWorkerId()) / 1_000);
+        fields.put("memory_bytes", contributedBytes(worker));
         fields.put("card_bytes", worker.getCardBytes());
         fields.put("threads", hello.getThreads());
         fields.put("library", hello.getLibrary());
@@ -181,11 +185,11 @@ public final class WorkerListing {
         fields.put("sessions", sessions);
         fields.put("load_percent", cells == 0 ? 0 : reserved * 100 / cells);
         fields.put("relayed", worker.getReach().name().endsWith("RELAYED"));
-        fields.put("parts", worker.getShardsList().stream().map(WorkerListing::shard).toList());
+        fields.put("parts", worker.getShardsList().stream().map(WorkerListing::shardJson).toList());
         return fields;
     }
 
-    private static Map<String, Object> shard(ShardReport shard) {
+    private static Map<String, Object> shardJson(ShardReport shard) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("model", shard.getModelId());
         fields.put("blocks", List.of(shard.getSpan().getFirst(), shard.getSpan().getEnd()));

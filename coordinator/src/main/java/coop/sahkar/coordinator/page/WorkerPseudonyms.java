@@ -8,47 +8,49 @@ import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
 
 /**
- * Calls machines by labels from which nobody learns their names. A machine keeps its label while
- * this coordinator runs, so that who looks can follow it.
+ * Replaces worker names with opaque pseudonyms. A pseudonym is stable while this coordinator runs,
+ * so that viewers can follow a worker.
  */
 public final class WorkerPseudonyms {
-    private static final int LABEL_BYTES = 4;
+    private static final int PSEUDONYM_BYTES = 4;
 
     private final HmacSecret secret;
 
     /**
-     * @param secret drawn at each start; without it a name could be tried out
+     * Creates pseudonyms keyed by a secret.
+     *
+     * @param secret generated at each start; without it, names could be found by brute force
      */
     public WorkerPseudonyms(HmacSecret secret) {
         this.secret = secret;
     }
 
-    /** A machine's label, eight hexadecimal digits. */
-    public String label(String workerId) {
-        byte[] hash = secret.mac().doFinal(workerId.getBytes(StandardCharsets.UTF_8));
-        return HexFormat.of().formatHex(hash, 0, LABEL_BYTES);
+    /** Returns a worker's pseudonym: eight hexadecimal digits. */
+    public String pseudonym(String workerId) {
+        byte[] hash = secret.newMac().doFinal(workerId.getBytes(StandardCharsets.UTF_8));
+        return HexFormat.of().formatHex(hash, 0, PSEUDONYM_BYTES);
     }
 
-    /** What somebody who sees this much calls a machine. */
-    public String seen(String workerId, PageVisibility sight) {
-        return sight == PageVisibility.NAMES ? workerId : label(workerId);
+    /** Returns the worker's name or its pseudonym, depending on the viewer's visibility. */
+    public String displayName(String workerId, PageVisibility visibility) {
+        return visibility == PageVisibility.NAMES ? workerId : pseudonym(workerId);
     }
 
-    /** A status without names, addresses, and sentences in which they may stand. */
-    public PoolStatus hidden(PoolStatus status) {
-        PoolStatus.Builder hidden = status.toBuilder();
-        for (WorkerStatus.Builder worker : hidden.getWorkersBuilderList()) {
+    /** Returns the status without worker names, addresses, or messages that may contain them. */
+    public PoolStatus redact(PoolStatus status) {
+        PoolStatus.Builder redacted = status.toBuilder();
+        for (WorkerStatus.Builder worker : redacted.getWorkersBuilderList()) {
             var hello = worker.getHelloBuilder();
-            hello.setWorkerId(label(hello.getWorkerId())).clearEndpoint().clearOwner();
+            hello.setWorkerId(pseudonym(hello.getWorkerId())).clearEndpoint().clearOwner();
             worker.getLatenciesBuilderList()
-                    .forEach(peer -> peer.setWorkerId(label(peer.getWorkerId())));
+                    .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
             worker.getShardsBuilderList().forEach(shard -> shard.clearFailure());
         }
-        for (RepairStatus.Builder repair : hidden.getRepairsBuilder().getLastBuilderList()) {
-            var lost = repair.getLostWorkersList().stream().map(this::label).toList();
+        for (RepairStatus.Builder repair : redacted.getRepairsBuilder().getLastBuilderList()) {
+            var lost = repair.getLostWorkersList().stream().map(this::pseudonym).toList();
             repair.clearLostWorkers().addAllLostWorkers(lost).clearCause();
         }
-        hidden.getAuditsBuilder().clearLastOpen();
-        return hidden.build();
+        redacted.getAuditsBuilder().clearLastOpen();
+        return redacted.build();
     }
 }

@@ -1,7 +1,4 @@
-/**
- * What people see of a pool in a browser: the files of the pages, and a picture of the pool that is
- * drawn once for all who look.
- */
+/** The web UI: its static files, and a pool summary that is computed once for all viewers. */
 @NullMarked
 package coop.sahkar.coordinator.page;
 

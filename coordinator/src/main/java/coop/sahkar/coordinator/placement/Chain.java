@@ -4,27 +4,27 @@ import coop.sahkar.proto.Span;
 import java.util.List;
 
 /**
- * One copy of a model: who serves which span, in order.
+ * One complete copy of a model: the worker for each span, in layer order.
  *
- * @param loads the workers
- * @param spans their spans; they follow each other and cover the model
- * @param kvCells positions each KV cache holds
+ * @param workers the worker of each stage
+ * @param spans contiguous spans that cover the model
+ * @param kvCells the size of each KV cache, in positions
  */
-record Chain(List<WorkerAllocation> loads, List<Span> spans, int kvCells) {
+record Chain(List<WorkerAllocation> workers, List<Span> spans, int kvCells) {
 
-    /** Nanoseconds the slowest stage needs for a token. */
+    /** Returns the slowest stage's time per token. */
     long slowestNanos(ModelAllocation model) {
         long slowest = 0;
-        for (int i = 0; i < loads.size(); i++) {
-            long own = model.costs().nanos(spans.get(i), loads.get(i));
-            slowest = Math.max(slowest, own);
+        for (int i = 0; i < workers.size(); i++) {
+            long nanos = model.costs().tokenNanos(spans.get(i), workers.get(i));
+            slowest = Math.max(slowest, nanos);
         }
         return slowest;
     }
 
-    void take(ModelAllocation model) {
-        for (int i = 0; i < loads.size(); i++) {
-            model.give(loads.get(i), spans.get(i), kvCells);
+    void assignTo(ModelAllocation model) {
+        for (int i = 0; i < workers.size(); i++) {
+            model.assign(workers.get(i), spans.get(i), kvCells);
         }
     }
 }

@@ -12,61 +12,65 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds one chain for a model that nobody holds: as few stages as hold it, though at least as many
- * as asked for; then the fastest. Among few workers, which ones and in what order is tried over
- * several sensible choices, and cuts within a choice are exact. Among many, the model is cut
- * evenly, as coarsely as lets most of the pool's speed be of use to it, so that its spans are
- * interchangeable and small workers count too.
+ * Finds a chain (one complete copy) for an unplaced model: the fewest stages that fit, but at least
+ * the requested number, then the fastest. With few workers it tries several plausible selections
+ * and orders, and computes the exact split for each. With many it splits the model evenly, as
+ * coarsely as still lets most of the pool's speed be used, so that spans are interchangeable and
+ * small workers can contribute.
  */
 final class ChainFinder {
-    /** Up to so many workers, cuts are fitted to each. */
-    static final int FEW = 16;
+    /** With up to this many workers, the split is fitted to each worker. */
+    static final int MAX_FITTED_WORKERS = 16;
 
-    /** The share of the pool's speed that must be of use to an even cut. */
-    private static final double USEFUL = 0.85;
+    /** The share of the pool's speed that an even split must be able to use. */
+    private static final double MIN_USABLE_SPEED_SHARE = 0.85;
 
-    private final ModelAllocation holding;
-    private final List<WorkerAllocation> loads;
+    private final ModelAllocation model;
+    private final List<WorkerAllocation> workers;
     private final Cuts cuts;
     private final int kvCells;
 
-    /** The speed of so many of the roomiest workers that can load the model. */
-    private final double[] speeds;
+    /** Element n is the total speed of those among the first n workers that can load the model. */
+    private final double[] speedPrefixSums;
 
     /**
-     * @param loads the workers to choose from, the roomiest first
+     * Creates a finder for one model.
+     *
+     * @param workers the candidate workers, most free memory first
      */
-    ChainFinder(ModelAllocation holding, List<WorkerAllocation> loads, int kvCells) {
-        this.holding = holding;
-        this.loads = loads;
-        this.cuts = holding.model().cuts();
+    ChainFinder(ModelAllocation model, List<WorkerAllocation> workers, int kvCells) {
+        this.model = model;
+        this.workers = workers;
+        this.cuts = model.spec().cuts();
         this.kvCells = kvCells;
-        this.speeds = new double[loads.size() + 1];
-        for (int i = 0; i < loads.size(); i++) {
-            WorkerAllocation load = loads.get(i);
-            speeds[i + 1] = speeds[i] + (load.canLoad(holding.model()) ? load.bytesPerSecond() : 0);
+        this.speedPrefixSums = new double[workers.size() + 1];
+        for (int i = 0; i < workers.size(); i++) {
+            WorkerAllocation worker = workers.get(i);
+            speedPrefixSums[i + 1] =
+                    speedPrefixSums[i]
+                            + (worker.canLoad(model.spec()) ? worker.bytesPerSecond() : 0);
         }
     }
 
-    /** Stages a chain must have, given how many workers could be part of it. */
-    static int leastStages(PlanModel model, int workers) {
-        int asked = Math.max(1, model.minStages());
-        return Math.max(1, Math.min(asked, Math.min(workers, model.cuts().units())));
+    /** Returns the minimum number of stages, given the number of eligible workers. */
+    static int minStages(PlanModel model, int workerCount) {
+        int requested = Math.max(1, model.minStages());
+        return Math.max(1, Math.min(requested, Math.min(workerCount, model.cuts().units())));
     }
 
-    /** The chain to build. */
-    Optional<Chain> find(int leastStages) {
-        return loads.size() <= FEW ? fitted(leastStages) : even(leastStages);
+    /** Returns the best chain, or empty if the model does not fit. */
+    Optional<Chain> find(int minStages) {
+        return workers.size() <= MAX_FITTED_WORKERS ? findFitted(minStages) : findEven(minStages);
     }
 
-    private Optional<Chain> fitted(int leastStages) {
-        int most = Math.min(loads.size(), cuts.units());
-        for (int stages = leastStages; stages <= most; stages++) {
+    private Optional<Chain> findFitted(int minStages) {
+        int maxStages = Math.min(workers.size(), cuts.units());
+        for (int stages = minStages; stages <= maxStages; stages++) {
             Chain best = null;
             long bestNanos = Long.MAX_VALUE;
-            for (List<WorkerAllocation> order : orders(stages)) {
-                Chain chain = new LayerSplitter(holding, order, kvCells).cut();
-                long nanos = chain == null ? Long.MAX_VALUE : chain.slowestNanos(holding);
+            for (List<WorkerAllocation> order : candidateOrders(stages)) {
+                Chain chain = new LayerSplitter(model, order, kvCells).split();
+                long nanos = chain == null ? Long.MAX_VALUE : chain.slowestNanos(model);
                 if (chain != null && nanos < bestNanos) {
                     best = chain;
                     bestNanos = nanos;
@@ -79,110 +83,120 @@ final class ChainFinder {
         return Optional.empty();
     }
 
-    private Set<List<WorkerAllocation>> orders(int stages) {
+    private Set<List<WorkerAllocation>> candidateOrders(int stages) {
         Comparator<WorkerAllocation> byId = Comparator.comparing(WorkerAllocation::id);
-        Comparator<WorkerAllocation> fastFirst = Comparator.comparingLong(l -> -l.bytesPerSecond());
-        Comparator<WorkerAllocation> roomyFirst = Comparator.comparingLong(l -> -l.freeBytes());
-        Set<List<WorkerAllocation>> orders = new LinkedHashSet<>();
+        Comparator<WorkerAllocation> fastestFirst =
+                Comparator.comparingLong(l -> -l.bytesPerSecond());
+        Comparator<WorkerAllocation> mostFreeFirst = Comparator.comparingLong(l -> -l.freeBytes());
+        Set<List<WorkerAllocation>> candidateOrders = new LinkedHashSet<>();
         for (Comparator<WorkerAllocation> choice :
-                List.of(fastFirst.thenComparing(roomyFirst), roomyFirst.thenComparing(fastFirst))) {
+                List.of(
+                        fastestFirst.thenComparing(mostFreeFirst),
+                        mostFreeFirst.thenComparing(fastestFirst))) {
             List<WorkerAllocation> chosen =
-                    loads.stream().sorted(choice.thenComparing(byId)).limit(stages).toList();
-            orders.add(chosen.stream().sorted(byId).toList());
-            orders.add(chosen);
-            orders.add(chosen.reversed());
-            List<WorkerAllocation> roomyEnds = new ArrayList<>(chosen.subList(1, stages));
-            roomyEnds.add(chosen.getFirst());
-            orders.add(List.copyOf(roomyEnds));
+                    workers.stream().sorted(choice.thenComparing(byId)).limit(stages).toList();
+            candidateOrders.add(chosen.stream().sorted(byId).toList());
+            candidateOrders.add(chosen);
+            candidateOrders.add(chosen.reversed());
+            List<WorkerAllocation> largestAtEnds = new ArrayList<>(chosen.subList(1, stages));
+            largestAtEnds.add(chosen.getFirst());
+            candidateOrders.add(List.copyOf(largestAtEnds));
         }
-        return orders;
+        return candidateOrders;
     }
 
-    private Optional<Chain> even(int leastStages) {
-        int most = Math.min(Math.min(loads.size(), cuts.units()), Limits.MAX_STAGES);
-        double all = usefulSpeed(0);
+    private Optional<Chain> findEven(int minStages) {
+        int maxStages = Math.min(Math.min(workers.size(), cuts.units()), Limits.MAX_STAGES);
+        double totalSpeed = usableSpeed(0);
         Chain found = null;
-        for (int stages = leastStages; stages <= most; stages++) {
-            List<Span> spans = evenCut(stages);
+        for (int stages = minStages; stages <= maxStages; stages++) {
+            List<Span> spans = evenSplit(stages);
             long largest = 0;
             for (Span span : spans) {
-                largest = Math.max(largest, holding.costs().bytes(span, kvCells));
+                largest = Math.max(largest, model.costs().memoryBytes(span, kvCells));
             }
-            boolean useful = usefulSpeed(largest) >= USEFUL * all;
-            boolean fits = largest <= loads.getFirst().freeBytes();
-            if (fits && (useful || found == null)) {
-                Chain chain = chosen(spans);
+            boolean enoughSpeed = usableSpeed(largest) >= MIN_USABLE_SPEED_SHARE * totalSpeed;
+            boolean fits = largest <= workers.getFirst().freeBytes();
+            if (fits && (enoughSpeed || found == null)) {
+                Chain chain = assignWorkers(spans);
                 found = chain == null ? found : chain;
             }
-            if (useful && found != null) {
+            if (enoughSpeed && found != null) {
                 break;
             }
         }
         return Optional.ofNullable(found);
     }
 
-    private double usefulSpeed(long bytes) {
-        return speeds[roomyFor(bytes)];
+    private double usableSpeed(long bytes) {
+        return speedPrefixSums[countWithFreeBytes(bytes)];
     }
 
-    /** How many have so much room: the first of them all. */
-    private int roomyFor(long bytes) {
-        int roomy = 0;
-        int beyond = loads.size() + 1;
-        while (roomy + 1 < beyond) {
-            int middle = (roomy + beyond) / 2;
-            if (loads.get(middle - 1).freeBytes() >= bytes) {
-                roomy = middle;
+    /**
+     * Counts the workers with at least this much free memory; they are a prefix of the sorted list.
+     */
+    private int countWithFreeBytes(long bytes) {
+        int fitting = 0;
+        int high = workers.size() + 1;
+        while (fitting + 1 < high) {
+            int middle = (fitting + high) / 2;
+            if (workers.get(middle - 1).freeBytes() >= bytes) {
+                fitting = middle;
             } else {
-                beyond = middle;
+                high = middle;
             }
         }
-        return roomy;
+        return fitting;
     }
 
-    /** Spans of about equal time. */
-    private List<Span> evenCut(int stages) {
+    /** Splits the model into spans of about equal compute time. */
+    private List<Span> evenSplit(int stages) {
         List<Span> spans = new ArrayList<>();
-        WorkerAllocation typical = loads.getFirst();
-        long left = holding.costs().nanos(new Span(0, cuts.blockCount()), typical);
+        WorkerAllocation typical = workers.getFirst();
+        long remainingNanos = model.costs().tokenNanos(new Span(0, cuts.blockCount()), typical);
         int unit = 0;
         for (int stage = 0; stage < stages; stage++) {
-            int after = stages - 1 - stage;
-            long share = left / (after + 1);
-            int end = after == 0 ? cuts.units() : unit + 1;
-            while (end < cuts.units() - after && nearer(unit, end, share, typical)) {
+            int stagesAfter = stages - 1 - stage;
+            long share = remainingNanos / (stagesAfter + 1);
+            int end = stagesAfter == 0 ? cuts.units() : unit + 1;
+            while (end < cuts.units() - stagesAfter
+                    && isLongerSpanCloser(unit, end, share, typical)) {
                 end++;
             }
             Span span = cuts.span(unit, end);
-            left -= holding.costs().nanos(span, typical);
+            remainingNanos -= model.costs().tokenNanos(span, typical);
             spans.add(span);
             unit = end;
         }
         return spans;
     }
 
-    private boolean nearer(int unit, int end, long share, WorkerAllocation typical) {
-        long now = holding.costs().nanos(cuts.span(unit, end), typical);
-        long then = holding.costs().nanos(cuts.span(unit, end + 1), typical);
-        return Math.abs(then - share) < Math.abs(now - share);
+    private boolean isLongerSpanCloser(int unit, int end, long share, WorkerAllocation typical) {
+        long currentNanos = model.costs().tokenNanos(cuts.span(unit, end), typical);
+        long longerNanos = model.costs().tokenNanos(cuts.span(unit, end + 1), typical);
+        return Math.abs(longerNanos - share) < Math.abs(currentNanos - share);
     }
 
-    /** A worker for each span, the smallest that holds it: the roomy ones are kept for more. */
-    private @Nullable Chain chosen(List<Span> spans) {
+    /**
+     * Picks the smallest worker that fits each span, which keeps large workers free; null if a span
+     * has none.
+     */
+    private @Nullable Chain assignWorkers(List<Span> spans) {
         WorkerAllocation[] chosen = new WorkerAllocation[spans.size()];
-        List<Integer> heaviest = new ArrayList<>();
+        List<Integer> largestFirst = new ArrayList<>();
         for (int i = 0; i < spans.size(); i++) {
-            heaviest.add(i);
+            largestFirst.add(i);
         }
-        heaviest.sort(Comparator.comparingLong(i -> -holding.costs().bytes(spans.get(i), kvCells)));
+        largestFirst.sort(
+                Comparator.comparingLong(i -> -model.costs().memoryBytes(spans.get(i), kvCells)));
         Set<WorkerAllocation> used = new LinkedHashSet<>();
-        for (int i : heaviest) {
-            int roomy = roomyFor(holding.costs().bytes(spans.get(i), kvCells));
-            for (int l = roomy - 1; l >= 0 && chosen[i] == null; l--) {
-                WorkerAllocation load = loads.get(l);
-                if (!used.contains(load) && holding.canGive(load, spans.get(i), kvCells)) {
-                    chosen[i] = load;
-                    used.add(load);
+        for (int i : largestFirst) {
+            int fitting = countWithFreeBytes(model.costs().memoryBytes(spans.get(i), kvCells));
+            for (int l = fitting - 1; l >= 0 && chosen[i] == null; l--) {
+                WorkerAllocation worker = workers.get(l);
+                if (!used.contains(worker) && model.canAssign(worker, spans.get(i), kvCells)) {
+                    chosen[i] = worker;
+                    used.add(worker);
                 }
             }
             if (chosen[i] == null) {

@@ -9,15 +9,15 @@ import java.util.Map;
 import java.util.SortedSet;
 import java.util.TreeSet;
 
-/** Chains of spans that follow each other and cover a model. */
+/** Functions on chains: sequences of contiguous spans that cover a model. */
 final class Chains {
-    /** Chains looked at where a worker is to choose between two spans. */
-    private static final int MOST = 64;
+    /** The maximum number of chains enumerated when a worker must choose between two spans. */
+    private static final int MAX_CHAINS = 64;
 
     private Chains() {}
 
-    /** Stages of the shortest chain; 0 when there is none. */
-    static int shortest(int blocks, Collection<Span> spans) {
+    /** Returns the number of stages of the shortest chain; 0 if there is none. */
+    static int minStages(int blocks, Collection<Span> spans) {
         int[] stages = new int[blocks + 1];
         Arrays.fill(stages, Integer.MAX_VALUE);
         stages[0] = 0;
@@ -31,24 +31,26 @@ final class Chains {
         return stages[blocks] == Integer.MAX_VALUE ? 0 : stages[blocks];
     }
 
-    /** KV positions that some chain has in each of its spans; 0 when there is no chain. */
-    static int cells(int blocks, Map<Span, Integer> cellsOf) {
-        SortedSet<Integer> sizes = new TreeSet<>(cellsOf.values());
+    /**
+     * Returns the largest KV cache size that all spans of some chain have; 0 if there is no chain.
+     */
+    static int maxKvCells(int blocks, Map<Span, Integer> cellsBySpan) {
+        SortedSet<Integer> sizes = new TreeSet<>(cellsBySpan.values());
         while (!sizes.isEmpty()) {
             int cells = sizes.removeLast();
             List<Span> spans =
-                    cellsOf.entrySet().stream()
+                    cellsBySpan.entrySet().stream()
                             .filter(span -> span.getValue() >= cells)
                             .map(Map.Entry::getKey)
                             .toList();
-            if (shortest(blocks, spans) > 0) {
+            if (minStages(blocks, spans) > 0) {
                 return cells;
             }
         }
         return 0;
     }
 
-    /** The chains there are, at most {@link #MOST}. */
+    /** Enumerates up to {@link #MAX_CHAINS} chains. */
     static List<List<Span>> all(int blocks, Collection<Span> spans) {
         List<List<Span>> found = new ArrayList<>();
         extend(blocks, List.copyOf(spans), List.of(), found);
@@ -56,15 +58,15 @@ final class Chains {
     }
 
     private static void extend(
-            int blocks, List<Span> spans, List<Span> begun, List<List<Span>> found) {
-        int end = begun.isEmpty() ? 0 : begun.getLast().end();
+            int blocks, List<Span> spans, List<Span> prefix, List<List<Span>> found) {
+        int end = prefix.isEmpty() ? 0 : prefix.getLast().end();
         if (end == blocks) {
-            found.add(begun);
+            found.add(prefix);
             return;
         }
         for (Span span : spans) {
-            if (span.first() == end && found.size() < MOST) {
-                List<Span> longer = new ArrayList<>(begun);
+            if (span.first() == end && found.size() < MAX_CHAINS) {
+                List<Span> longer = new ArrayList<>(prefix);
                 longer.add(span);
                 extend(blocks, spans, longer, found);
             }

@@ -8,13 +8,13 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * How long a session with a model may get: what policy and the model allow, and what its parts have
- * room for where they are placed. Thread-safe.
+ * Computes a model's effective context length: the limit of the policy and the model, capped by the
+ * KV caches of its placed shards. Thread-safe.
  */
 public final class ContextLimits {
-    private volatile KvSizes last = new KvSizes(Placement.EMPTY, Map.of());
+    private volatile KvSizes cached = new KvSizes(Placement.EMPTY, Map.of());
 
-    /** The KV positions of each model's spans, in the largest cache that a span has. */
+    /** The largest KV cache of each span, in positions, by model id. */
     private record KvSizes(Placement placement, Map<String, Map<Span, Integer>> cells) {
         static KvSizes of(Placement placement) {
             Map<String, Map<Span, Integer>> cells = new TreeMap<>();
@@ -29,17 +29,17 @@ public final class ContextLimits {
         }
     }
 
-    /** Most tokens of a prompt and its answer. */
-    public int most(PoolState state, ModelRecord model) {
-        KvSizes placed = last;
-        if (placed.placement().generation() != state.placement().generation()) {
-            placed = KvSizes.of(state.placement());
-            last = placed;
+    /** Returns the maximum number of prompt and completion tokens. */
+    public int maxTokens(PoolState state, ModelRecord model) {
+        KvSizes sizes = cached;
+        if (sizes.placement().generation() != state.placement().generation()) {
+            sizes = KvSizes.of(state.placement());
+            cached = sizes;
         }
         int cells =
-                Chains.cells(
+                Chains.maxKvCells(
                         model.manifest().blockCount(),
-                        placed.cells().getOrDefault(model.id(), Map.of()));
+                        sizes.cells().getOrDefault(model.id(), Map.of()));
         int allowed = state.contextLength(model);
         return cells == 0 ? allowed : Math.min(allowed, cells);
     }

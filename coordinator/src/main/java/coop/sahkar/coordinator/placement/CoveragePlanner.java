@@ -9,51 +9,52 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Makes one model whole, with as little change as it takes: nothing, if a chain stands; the missing
- * spans for workers that have room; room made by evicting copies; a new chain; each with as large a
- * KV cache as policy wants or memory allows.
+ * Covers all layers of one model with as little change as possible. In order of preference: keeps
+ * an existing chain, gives the missing spans to workers with free memory, evicts replicas to make
+ * space for them, or builds a new chain. Each step uses the largest KV cache that policy asks for
+ * and memory allows.
  */
 final class CoveragePlanner {
-    /** A standing chain is built anew for this many times the KV positions. */
-    private static final int KV_WORTH_MOVING = 4;
+    /** An existing chain is rebuilt if its KV cache can grow by this factor. */
+    private static final int REBUILD_KV_FACTOR = 4;
 
     private final PlanInput view;
-    private final List<WorkerAllocation> loads;
+    private final List<WorkerAllocation> workers;
 
-    /** Sorted anew from how it was sorted last, which is quick. */
-    private final List<WorkerAllocation> roomyFirst;
+    /** Re-sorted in place on each use, which is fast because it stays nearly sorted. */
+    private final List<WorkerAllocation> byFreeMemory;
 
-    /** By release, how many workers can load what needs it. */
-    private final Map<LlamaRelease, Integer> able = new EnumMap<>(LlamaRelease.class);
+    /** The number of workers that can load a model, by the llama.cpp release it requires. */
+    private final Map<LlamaRelease, Integer> capableByRelease = new EnumMap<>(LlamaRelease.class);
 
-    CoveragePlanner(PlanInput view, List<WorkerAllocation> loads) {
+    CoveragePlanner(PlanInput view, List<WorkerAllocation> workers) {
         this.view = view;
-        this.loads = loads;
-        this.roomyFirst = new ArrayList<>(loads);
+        this.workers = workers;
+        this.byFreeMemory = new ArrayList<>(workers);
     }
 
-    /** Whether the model is whole now; otherwise what stands is as it was. */
+    /** Returns true if the model is now covered; otherwise its shards are unchanged. */
     boolean cover(ModelAllocation model) {
-        return model.covered() || mend(model) || anew(model) || inPlaceOfCopies(model);
+        return model.isCovered() || fillGaps(model) || buildChain(model) || replaceReplicas(model);
     }
 
-    /** A new chain where second copies of other models stand, with as many stages as it takes. */
-    private boolean inPlaceOfCopies(ModelAllocation model) {
+    /** Builds a new chain, with any number of stages, by evicting replicas of other models. */
+    private boolean replaceReplicas(ModelAllocation model) {
         List<PlannedShard> old = model.clear();
-        for (int cells = wanted(model); cells >= view.minKvPositions(); cells /= 2) {
-            if (new GapFiller(model, loads, cells, true).mend()) {
+        for (int cells = desiredCells(model); cells >= view.minKvPositions(); cells /= 2) {
+            if (new GapFiller(model, workers, cells, true).fill()) {
                 return true;
             }
         }
-        old.forEach(model::put);
+        old.forEach(model::add);
         return false;
     }
 
-    /** What is missing beside what stands; nothing can be where nothing stands. */
-    private boolean mend(ModelAllocation model) {
+    /** Adds the missing spans to the existing shards. Fails if the model has no shards. */
+    private boolean fillGaps(ModelAllocation model) {
         for (int cells = model.kvCells(); cells >= view.minKvPositions(); cells /= 2) {
-            if (new GapFiller(model, loads, cells, false).mend()
-                    || new GapFiller(model, loads, cells, true).mend()) {
+            if (new GapFiller(model, workers, cells, false).fill()
+                    || new GapFiller(model, workers, cells, true).fill()) {
                 return true;
             }
         }
@@ -61,128 +62,132 @@ final class CoveragePlanner {
     }
 
     /**
-     * A new chain instead of what stands. Where nothing does, KV caches are only as large as leaves
-     * second holders room for sessions too, though never smaller than what policy wants or the
-     * longest session needs.
+     * Replaces the model's shards with a new chain. For an unplaced model, KV caches are sized so
+     * that replicas also have capacity for sessions, but not below the policy's size or the longest
+     * session.
      */
-    private boolean anew(ModelAllocation model) {
+    private boolean buildChain(ModelAllocation model) {
         List<PlannedShard> old = model.clear();
         int enough =
                 old.isEmpty()
-                        ? Math.min(model.model().sessionPositions(), view.kvPositions())
+                        ? Math.min(model.spec().sessionPositions(), view.kvPositions())
                         : Integer.MAX_VALUE;
         Candidates candidates = new Candidates(model);
         Chain best = null;
-        int most = -1;
-        for (int cells = wanted(model); cells >= view.minKvPositions(); cells /= 2) {
-            Chain chain = candidates.chain(cells).orElse(null);
+        int bestCellsAfterLoss = -1;
+        for (int cells = desiredCells(model); cells >= view.minKvPositions(); cells /= 2) {
+            Chain chain = candidates.findChain(cells).orElse(null);
             if (chain != null && (best == null || cells >= enough)) {
-                int left = cells / 2 < enough && best == null ? 0 : leftAfterLoss(model, chain);
-                best = left > most ? chain : best;
-                most = Math.max(left, most);
+                int afterLoss =
+                        cells / 2 < enough && best == null ? 0 : cellsAfterLoss(model, chain);
+                best = afterLoss > bestCellsAfterLoss ? chain : best;
+                bestCellsAfterLoss = Math.max(afterLoss, bestCellsAfterLoss);
             }
-            if (best != null && (most >= enough || cells / 2 < enough)) {
+            if (best != null && (bestCellsAfterLoss >= enough || cells / 2 < enough)) {
                 break;
             }
         }
         if (best == null) {
-            old.forEach(model::put);
+            old.forEach(model::add);
             return false;
         }
-        best.take(model);
+        best.assignTo(model);
         return true;
     }
 
-    private int wanted(ModelAllocation model) {
-        return model.model().wantedPositions(view.kvPositions());
+    private int desiredCells(ModelAllocation model) {
+        return model.spec().desiredPositions(view.kvPositions());
     }
 
-    /** Positions that sessions could have if any one worker of a chain went. */
-    private int leftAfterLoss(ModelAllocation model, Chain chain) {
-        chain.take(model);
-        int left = StandbyPlanner.leftAfterLoss(model, loads, view);
+    /**
+     * Returns the KV positions that would remain for sessions after losing any one worker of the
+     * chain.
+     */
+    private int cellsAfterLoss(ModelAllocation model, Chain chain) {
+        chain.assignTo(model);
+        int afterLoss = StandbyPlanner.cellsAfterLoss(model, workers, view);
         model.clear();
-        return left;
+        return afterLoss;
     }
 
-    /** Who could be part of a new chain for a model that nobody holds. */
+    /** The workers eligible for a new chain of an unplaced model. Idle ones are tried first. */
     private final class Candidates {
         private final ModelAllocation model;
-        private final int least;
+        private final int minStages;
         private final List<WorkerAllocation> idle;
         private @Nullable List<WorkerAllocation> all;
 
         Candidates(ModelAllocation model) {
             this.model = model;
-            this.least = leastStages(model);
-            this.idle = roomyFirst(model, true);
+            this.minStages = minStagesFor(model);
+            this.idle = eligibleWorkers(model, true);
         }
 
-        Optional<Chain> chain(int cells) {
+        Optional<Chain> findChain(int cells) {
             Optional<Chain> chain = Optional.empty();
-            if (idle.size() >= least) {
-                chain = new ChainFinder(model, idle, cells).find(least);
+            if (idle.size() >= minStages) {
+                chain = new ChainFinder(model, idle, cells).find(minStages);
             }
-            return chain.isPresent() ? chain : new ChainFinder(model, all(), cells).find(least);
+            return chain.isPresent() ? chain : new ChainFinder(model, all(), cells).find(minStages);
         }
 
         private List<WorkerAllocation> all() {
-            List<WorkerAllocation> sorted = all == null ? roomyFirst(model, false) : all;
+            List<WorkerAllocation> sorted = all == null ? eligibleWorkers(model, false) : all;
             all = sorted;
             return sorted;
         }
     }
 
-    private List<WorkerAllocation> roomyFirst(ModelAllocation model, boolean idle) {
-        roomyFirst.sort(WorkerRoster.ROOMY_FIRST);
-        List<WorkerAllocation> some = new ArrayList<>();
-        for (WorkerAllocation load : roomyFirst) {
-            if ((!idle || load.idle()) && load.canLoad(model.model())) {
-                some.add(load);
+    private List<WorkerAllocation> eligibleWorkers(ModelAllocation model, boolean idleOnly) {
+        byFreeMemory.sort(WorkerRoster.MOST_FREE_FIRST);
+        List<WorkerAllocation> eligible = new ArrayList<>();
+        for (WorkerAllocation worker : byFreeMemory) {
+            if ((!idleOnly || worker.isIdle()) && worker.canLoad(model.spec())) {
+                eligible.add(worker);
             }
         }
-        return some;
+        return eligible;
     }
 
-    private int leastStages(ModelAllocation model) {
-        if (model.model().minStages() <= 1) {
+    private int minStagesFor(ModelAllocation model) {
+        if (model.spec().minStages() <= 1) {
             return 1;
         }
         int count =
-                able.computeIfAbsent(
-                        model.model().oldestRelease(),
+                capableByRelease.computeIfAbsent(
+                        model.spec().oldestRelease(),
                         _ ->
                                 (int)
-                                        loads.stream()
-                                                .filter(load -> load.canLoad(model.model()))
+                                        workers.stream()
+                                                .filter(worker -> worker.canLoad(model.spec()))
                                                 .count());
-        return ChainFinder.leastStages(model.model(), count);
+        return ChainFinder.minStages(model.spec(), count);
     }
 
     /**
-     * Builds a chain anew that has fewer stages than were asked for, or a far smaller KV cache than
-     * could be had; only if it can be handed over without a break.
+     * Rebuilds a chain that has fewer stages than requested or a far smaller KV cache than
+     * possible, but only if the handover needs no downtime.
      */
     void improve(ModelAllocation model) {
-        boolean short_ = model.stages() < leastStages(model);
-        int most = wanted(model);
-        boolean cramped = model.kvCells() < most / KV_WORTH_MOVING;
-        if (!short_ && !cramped) {
+        boolean tooFewStages = model.stages() < minStagesFor(model);
+        int maxCells = desiredCells(model);
+        boolean cacheTooSmall = model.kvCells() < maxCells / REBUILD_KV_FACTOR;
+        if (!tooFewStages && !cacheTooSmall) {
             return;
         }
-        int least = short_ ? model.kvCells() : model.kvCells() * KV_WORTH_MOVING + 1;
+        int minCells = tooFewStages ? model.kvCells() : model.kvCells() * REBUILD_KV_FACTOR + 1;
         List<PlannedShard> old = model.clear();
         Candidates candidates = new Candidates(model);
-        for (int cells = most; cells >= Math.min(most, least); cells /= 2) {
-            Optional<Chain> chain = candidates.chain(cells);
+        for (int cells = maxCells; cells >= Math.min(maxCells, minCells); cells /= 2) {
+            Optional<Chain> chain = candidates.findChain(cells);
             if (chain.isPresent()) {
-                chain.get().take(model);
-                if (new Handover(model).completes()) {
+                chain.get().assignTo(model);
+                if (new Handover(model).canComplete()) {
                     return;
                 }
                 model.clear();
             }
         }
-        old.forEach(model::put);
+        old.forEach(model::add);
     }
 }

@@ -8,98 +8,102 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Gives the missing spans of one model to workers that have room, so that what stands need not
- * move. Where there is no room, copies of spans that others hold too may be evicted for it.
+ * Assigns a model's missing spans to workers with free memory, so that existing shards need not
+ * move. If memory is short, it may evict shards that have replicas on other workers.
  */
 final class GapFiller {
-    private final ModelAllocation holding;
-    private final List<WorkerAllocation> loads;
+    private final ModelAllocation model;
+    private final List<WorkerAllocation> workers;
     private final int kvCells;
-    private final boolean evicts;
+    private final boolean mayEvict;
     private final Cuts cuts;
-    private UndoLog trial = new UndoLog();
+    private UndoLog changes = new UndoLog();
 
-    GapFiller(ModelAllocation holding, List<WorkerAllocation> loads, int kvCells, boolean evicts) {
-        this.holding = holding;
-        this.loads = loads;
+    GapFiller(
+            ModelAllocation model, List<WorkerAllocation> workers, int kvCells, boolean mayEvict) {
+        this.model = model;
+        this.workers = workers;
         this.kvCells = kvCells;
-        this.evicts = evicts;
-        this.cuts = holding.model().cuts();
+        this.mayEvict = mayEvict;
+        this.cuts = model.spec().cuts();
     }
 
-    /** Whether the model is whole now; otherwise nothing has changed. */
-    boolean mend() {
-        trial = new UndoLog();
-        for (Span gap : GapFinder.of(holding)) {
-            if (!holding.obtainable(gap) || !(whole(gap) || inParts(gap))) {
-                trial.undo();
+    /** Returns true if the model is now covered; otherwise nothing has changed. */
+    boolean fill() {
+        changes = new UndoLog();
+        for (Span gap : GapFinder.missingSpans(model)) {
+            if (!model.isObtainable(gap) || !(assignWhole(gap) || assignSplit(gap))) {
+                changes.undo();
                 return false;
             }
         }
         return true;
     }
 
-    private boolean whole(Span gap) {
-        long bytes = holding.costs().bytes(gap, kvCells);
+    private boolean assignWhole(Span gap) {
+        long bytes = model.costs().memoryBytes(gap, kvCells);
         WorkerAllocation best = null;
         long bestCost = Long.MAX_VALUE;
-        for (WorkerAllocation load : loads) {
-            if (evicts || load.freeBytes() >= bytes) {
-                long cost = cost(load, gap, bytes);
+        for (WorkerAllocation worker : workers) {
+            if (mayEvict || worker.freeBytes() >= bytes) {
+                long cost = cost(worker, gap, bytes);
                 if (cost < bestCost) {
-                    best = load;
+                    best = worker;
                     bestCost = cost;
                 }
             }
         }
-        return best != null && give(best, gap);
+        return best != null && assign(best, gap);
     }
 
     /**
-     * What it costs to use a worker: bytes evicted above all, and most those of second copies; then
-     * an idle worker is better than one that works, and a small one better than a large one. The
-     * largest number when it cannot.
+     * Returns the cost of using a worker, or {@code Long.MAX_VALUE} if it cannot take the span.
+     * Evicted bytes count most, especially those of a span's last spare replica. Then idle workers
+     * are preferred to busy ones, and small ones to large ones.
      */
-    private long cost(WorkerAllocation load, Span gap, long bytes) {
-        if (room(load) < bytes || !load.takes(holding, gap) || barred(load)) {
+    private long cost(WorkerAllocation worker, Span gap, long bytes) {
+        if (availableBytes(worker) < bytes
+                || !worker.accepts(model, gap)
+                || hasConflictingShard(worker)) {
             return Long.MAX_VALUE;
         }
-        long evicted = Math.max(0, bytes - load.freeBytes());
-        long busy = load.idle() ? 0 : load.memoryBytes();
-        long bared = evicted > 0 ? bared(load) : 0;
-        return (evicted + bared) * 4 + busy + load.freeBytes() / 1024;
+        long evicted = Math.max(0, bytes - worker.freeBytes());
+        long busyPenalty = worker.isIdle() ? 0 : worker.memoryBytes();
+        long lastReplicaBytes = evicted > 0 ? lastReplicaBytes(worker) : 0;
+        return (evicted + lastReplicaBytes) * 4 + busyPenalty + worker.freeBytes() / 1024;
     }
 
-    /** Bytes it holds of what one other worker alone would hold without it. */
-    private static long bared(WorkerAllocation load) {
+    /** Returns the size of the worker's shards that have exactly one other replica. */
+    private static long lastReplicaBytes(WorkerAllocation worker) {
         long bytes = 0;
-        for (PlannedShard shard : load.shards()) {
-            bytes += shard.model().holders(shard.span()) == 2 ? shard.bytes() : 0;
+        for (PlannedShard shard : worker.shards()) {
+            bytes += shard.model().replicaCount(shard.span()) == 2 ? shard.memoryBytes() : 0;
         }
         return bytes;
     }
 
     /**
-     * Whether it holds a part of the model that it must keep: no worker stands in a chain twice.
+     * True if the worker must keep another span of this model; a worker appears in a chain only
+     * once.
      */
-    private boolean barred(WorkerAllocation load) {
-        PlannedShard own = load.of(holding);
-        return own != null && !(evicts && surplus(own));
+    private boolean hasConflictingShard(WorkerAllocation worker) {
+        PlannedShard existing = worker.shardOf(model);
+        return existing != null && !(mayEvict && isReplicated(existing));
     }
 
-    private boolean inParts(Span gap) {
-        List<WorkerAllocation> roomy = new ArrayList<>(loads);
-        roomy.sort(
-                Comparator.comparingLong((WorkerAllocation l) -> -room(l))
+    private boolean assignSplit(Span gap) {
+        List<WorkerAllocation> byAvailableMemory = new ArrayList<>(workers);
+        byAvailableMemory.sort(
+                Comparator.comparingLong((WorkerAllocation l) -> -availableBytes(l))
                         .thenComparingInt(WorkerAllocation::index));
         int unit = gap.first() / cuts.grain();
         int end = gap.isTail(cuts.blockCount()) ? cuts.units() : gap.end() / cuts.grain();
-        for (WorkerAllocation load : roomy) {
-            Span part = barred(load) ? null : most(load, unit, end);
+        for (WorkerAllocation worker : byAvailableMemory) {
+            Span part = hasConflictingShard(worker) ? null : longestFittingSpan(worker, unit, end);
             if (part == null) {
                 continue;
             }
-            if (give(load, part)) {
+            if (assign(worker, part)) {
                 unit += Math.max(1, part.length() / cuts.grain());
                 if (part.isTail(cuts.blockCount()) || unit >= end) {
                     return true;
@@ -109,50 +113,51 @@ final class GapFiller {
         return false;
     }
 
-    private @Nullable Span most(WorkerAllocation load, int unit, int end) {
-        Span most = null;
+    private @Nullable Span longestFittingSpan(WorkerAllocation worker, int unit, int end) {
+        Span longest = null;
         for (int e = unit + 1; e <= end; e++) {
             Span span = cuts.span(unit, e);
-            if (holding.costs().bytes(span, kvCells) > room(load) || !load.takes(holding, span)) {
+            if (model.costs().memoryBytes(span, kvCells) > availableBytes(worker)
+                    || !worker.accepts(model, span)) {
                 break;
             }
-            most = span;
+            longest = span;
         }
-        return most;
+        return longest;
     }
 
-    private boolean give(WorkerAllocation load, Span span) {
-        if (evicts) {
-            makeRoom(load, holding.costs().bytes(span, kvCells));
+    private boolean assign(WorkerAllocation worker, Span span) {
+        if (mayEvict) {
+            evictReplicas(worker, model.costs().memoryBytes(span, kvCells));
         }
-        if (!holding.canGive(load, span, kvCells)) {
+        if (!model.canAssign(worker, span, kvCells)) {
             return false;
         }
-        trial.give(holding, load, span, kvCells);
+        changes.assign(model, worker, span, kvCells);
         return true;
     }
 
-    private void makeRoom(WorkerAllocation load, long bytes) {
-        for (PlannedShard shard : List.copyOf(load.shards())) {
-            boolean inTheWay = shard.model() == holding || load.freeBytes() < bytes;
-            if (inTheWay && surplus(shard)) {
-                trial.evict(shard);
+    private void evictReplicas(WorkerAllocation worker, long bytes) {
+        for (PlannedShard shard : List.copyOf(worker.shards())) {
+            boolean blocking = shard.model() == model || worker.freeBytes() < bytes;
+            if (blocking && isReplicated(shard)) {
+                changes.evict(shard);
             }
         }
     }
 
-    private long room(WorkerAllocation load) {
-        long room = load.freeBytes();
-        if (evicts) {
-            for (PlannedShard shard : load.shards()) {
-                room += surplus(shard) ? shard.bytes() : 0;
+    private long availableBytes(WorkerAllocation worker) {
+        long available = worker.freeBytes();
+        if (mayEvict) {
+            for (PlannedShard shard : worker.shards()) {
+                available += isReplicated(shard) ? shard.memoryBytes() : 0;
             }
         }
-        return room;
+        return available;
     }
 
-    /** Whether somebody else is to hold the same span. */
-    static boolean surplus(PlannedShard shard) {
-        return shard.model().holders(shard.span()) > 1;
+    /** True if another worker is assigned the same span. */
+    static boolean isReplicated(PlannedShard shard) {
+        return shard.model().replicaCount(shard.span()) > 1;
     }
 }

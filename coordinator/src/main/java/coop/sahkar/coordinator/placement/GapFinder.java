@@ -7,69 +7,69 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * The cheapest way to make a chain of what a model's holders have: which spans are missing, so that
- * the fewest bytes must be fetched. A shortest path over the places where the model may be cut;
- * what is held costs nothing.
+ * Finds the missing spans that complete a model's assigned shards to a chain with the fewest bytes
+ * to download. This is a shortest path over the model's split points in which assigned spans cost
+ * nothing.
  */
 final class GapFinder {
-    /** A further stage costs as much as this many bytes: each lengthens every token's way. */
-    private static final long STAGE_BYTES = 1 << 20;
+    /** The cost of an extra stage, which adds a network hop to every token. */
+    private static final long STAGE_PENALTY_BYTES = 1 << 20;
 
-    private final ModelAllocation holding;
+    private final ModelAllocation model;
     private final Cuts cuts;
     private final long[] cost;
-    private final int[] from;
-    private final boolean[] held;
+    private final int[] predecessor;
+    private final boolean[] assigned;
 
-    private GapFinder(ModelAllocation holding) {
-        this.holding = holding;
-        this.cuts = holding.model().cuts();
+    private GapFinder(ModelAllocation model) {
+        this.model = model;
+        this.cuts = model.spec().cuts();
         this.cost = new long[cuts.units() + 1];
-        this.from = new int[cuts.units() + 1];
-        this.held = new boolean[cuts.units() + 1];
+        this.predecessor = new int[cuts.units() + 1];
+        this.assigned = new boolean[cuts.units() + 1];
     }
 
-    /** The missing spans, in order; empty when nothing is missing. */
-    static List<Span> of(ModelAllocation holding) {
-        return new GapFinder(holding).find();
+    /** Returns the missing spans in order; empty if the model is covered. */
+    static List<Span> missingSpans(ModelAllocation model) {
+        return new GapFinder(model).find();
     }
 
     private List<Span> find() {
         Arrays.fill(cost, Long.MAX_VALUE);
         cost[0] = 0;
         for (int unit = 0; unit < cuts.units(); unit++) {
-            for (Span span : holding.spans()) {
-                if (span.first() == block(unit)) {
-                    reach(unit, unit(span.end()), 0, true);
+            for (Span span : model.spans()) {
+                if (span.first() == blockOf(unit)) {
+                    relax(unit, unitOf(span.end()), 0, true);
                 }
             }
             for (int end = unit + 1; end <= cuts.units(); end++) {
                 Span span = cuts.span(unit, end);
-                reach(unit, end, holding.costs().weightBytes(span) + STAGE_BYTES, false);
+                relax(unit, end, model.costs().weightBytes(span) + STAGE_PENALTY_BYTES, false);
             }
         }
         List<Span> missing = new ArrayList<>();
-        for (int end = cuts.units(); end > 0; end = from[end]) {
-            if (!held[end]) {
-                missing.addFirst(cuts.span(from[end], end));
+        for (int end = cuts.units(); end > 0; end = predecessor[end]) {
+            if (!assigned[end]) {
+                missing.addFirst(cuts.span(predecessor[end], end));
             }
         }
         return missing;
     }
 
-    private void reach(int unit, int end, long bytes, boolean isHeld) {
+    private void relax(int unit, int end, long bytes, boolean isAssigned) {
         if (cost[unit] + bytes < cost[end]) {
             cost[end] = cost[unit] + bytes;
-            from[end] = unit;
-            held[end] = isHeld;
+            predecessor[end] = unit;
+            assigned[end] = isAssigned;
         }
     }
 
-    private int block(int unit) {
+    private int blockOf(int unit) {
         return unit * cuts.grain();
     }
 
-    private int unit(int block) {
+    private int unitOf(int block) {
         return block == cuts.blockCount() ? cuts.units() : block / cuts.grain();
     }
 }

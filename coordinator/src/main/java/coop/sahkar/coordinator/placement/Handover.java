@@ -9,144 +9,153 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * Makes before it breaks: a model that is served now keeps a serving chain at every moment of a
- * change, and does not come to depend on more workers meanwhile where everything has room beside
- * each other. What serves and is to go stays until what replaces it serves; what has no room beside
- * it waits until then.
+ * Make-before-break transition for one model: a served model keeps a serving chain throughout a
+ * placement change. If old and new shards fit in memory together, the number of single points of
+ * failure does not grow meanwhile either. An outgoing shard stays until its replacement serves; a
+ * new shard that does not fit next to it waits until then.
  *
- * <p>A model that is not whole has nothing to break, but may lose the last copy of a block: what
- * serves blocks that nobody else does stays until others serve them, where it has room beside what
- * is given. So a worker that returns finds the others as it left them, if fetching anew fails.
+ * <p>An incomplete model has no chain to break but could lose the last copy of a layer. So a shard
+ * with layers that no other worker serves stays until another does, if it fits next to the new
+ * assignment. If the download then fails, a returning worker finds the other shards as it left
+ * them.
  */
 final class Handover {
-    /** Any number of workers, so that it is a chain. */
-    private static final int CHAIN = Integer.MAX_VALUE - 1;
+    /** A limit on critical workers that allows any number, as long as a chain exists. */
+    private static final int ANY_CHAIN = Integer.MAX_VALUE - 1;
 
     private final ModelAllocation model;
-    private final List<PlannedShard> before;
+    private final List<PlannedShard> initial;
     private final List<PlannedShard> target;
-    private final List<PlannedShard> leaving = new ArrayList<>();
-    private final List<PlannedShard> serving = new ArrayList<>();
+    private final List<PlannedShard> outgoing = new ArrayList<>();
+    private final List<PlannedShard> retained = new ArrayList<>();
 
-    /** Whether what serves now is a chain. */
-    private final boolean whole;
+    /** True if the shards serving now form a chain. */
+    private final boolean hasChain;
 
-    /** Whether it is one without those who are about to leave. */
-    private final boolean wholeWithoutLeavers;
+    /** True if they form a chain without the leaving workers. */
+    private final boolean hasChainWithoutLeavers;
 
-    /** Workers that what stays until then may depend on. */
-    private int mostIndispensable = CHAIN;
+    /** The maximum number of single points of failure during the transition. */
+    private int maxCriticalWorkers = ANY_CHAIN;
 
-    /** Of a model that has the shards it is to have in the end. */
+    /** Creates the transition for a model whose current shards are the target placement. */
     Handover(ModelAllocation model) {
         this.model = model;
-        // Of two that could both go, the one that is about to leave goes.
-        this.before = new ArrayList<>(model.leaving());
-        before.addAll(model.before());
+        // Leaving workers come first, so that of two removable shards theirs is removed.
+        this.initial = new ArrayList<>(model.leavingShards());
+        initial.addAll(model.initialShards());
         this.target = List.copyOf(model.shards());
-        // Nothing is given up on the word of those who are only taken to serve, if it need not be.
-        this.whole = sorted(true) || sorted(false);
-        List<PlannedShard> all = new ArrayList<>(serving);
-        all.addAll(leaving);
-        this.wholeWithoutLeavers = whole && chain(withoutLeavers(all));
-        if (whole && !leaving.isEmpty()) {
-            int before = Redundancy.indispensable(model.blocks(), all);
-            int after = Redundancy.indispensable(model.blocks(), target);
-            mostIndispensable = Math.min(CHAIN, Math.max(before, after));
-            if (!beside(needed(leaving, serving)).containsAll(target)) {
-                mostIndispensable = CHAIN;
+        // Prefer not to drop a shard by relying on workers that are only assumed to be serving.
+        this.hasChain = classify(true) || classify(false);
+        List<PlannedShard> all = new ArrayList<>(retained);
+        all.addAll(outgoing);
+        this.hasChainWithoutLeavers = hasChain && formsChain(withoutLeavers(all));
+        if (hasChain && !outgoing.isEmpty()) {
+            int initial = Redundancy.criticalWorkers(model.blockCount(), all);
+            int after = Redundancy.criticalWorkers(model.blockCount(), target);
+            maxCriticalWorkers = Math.min(ANY_CHAIN, Math.max(initial, after));
+            if (!withFittingTargets(stillNeeded(outgoing, retained)).containsAll(target)) {
+                maxCriticalWorkers = ANY_CHAIN;
             }
         }
     }
 
-    /** Tells apart what serves and stays, and what serves and leaves; whether it is a chain. */
-    private boolean sorted(boolean heardOnly) {
-        leaving.clear();
-        serving.clear();
-        for (PlannedShard shard : before) {
-            if (shard.serving() && (shard.load().heard() || !heardOnly)) {
-                (stays(shard) ? serving : leaving).add(shard);
+    /**
+     * Sorts the serving shards into retained and outgoing. Returns true if together they form a
+     * chain.
+     */
+    private boolean classify(boolean reportedOnly) {
+        outgoing.clear();
+        retained.clear();
+        for (PlannedShard shard : initial) {
+            if (shard.isServing() && (shard.worker().isReporting() || !reportedOnly)) {
+                (isInTarget(shard) ? retained : outgoing).add(shard);
             }
         }
-        List<PlannedShard> all = new ArrayList<>(serving);
-        all.addAll(leaving);
-        return chain(all);
+        List<PlannedShard> all = new ArrayList<>(retained);
+        all.addAll(outgoing);
+        return formsChain(all);
     }
 
-    private static boolean stays(PlannedShard shard) {
-        for (PlannedShard held : shard.load().shards()) {
-            if (held.model() == shard.model() && held.same(shard)) {
+    private static boolean isInTarget(PlannedShard shard) {
+        for (PlannedShard assigned : shard.worker().shards()) {
+            if (assigned.model() == shard.model() && assigned.sameAs(shard)) {
                 return true;
             }
         }
         return false;
     }
 
-    /** Whether the target is reached when every shard that is given comes to serve. */
-    boolean completes() {
-        List<PlannedShard> needed = needed(leaving, serving);
+    /** True if the target is reached once every assigned shard starts serving. */
+    boolean canComplete() {
+        List<PlannedShard> needed = stillNeeded(outgoing, retained);
         while (!needed.isEmpty()) {
-            List<PlannedShard> reached = new ArrayList<>(beside(needed));
+            List<PlannedShard> reached = new ArrayList<>(withFittingTargets(needed));
             reached.removeAll(needed);
-            List<PlannedShard> still = needed(needed, reached);
-            if (still.size() == needed.size()) {
+            List<PlannedShard> remaining = stillNeeded(needed, reached);
+            if (remaining.size() == needed.size()) {
                 return false;
             }
-            needed = still;
+            needed = remaining;
         }
         return true;
     }
 
-    /** Gives the model what it can have now: the target as far as it fits beside what stays. */
-    void stage() {
-        List<PlannedShard> needed = needed(leaving, serving);
-        if (!whole) {
+    /**
+     * Sets the model's shards to the next step: those that must stay, plus the target shards that
+     * fit next to them.
+     */
+    void applyNextStep() {
+        List<PlannedShard> needed = stillNeeded(outgoing, retained);
+        if (!hasChain) {
             List<PlannedShard> kept = new ArrayList<>();
             for (PlannedShard shard : needed) {
-                if (hasRoom(shard, kept) || !(model.keeps(shard) || renewed(shard))) {
+                if (hasMemoryFor(shard, kept)
+                        || !(model.staysObtainable(shard) || isReassigned(shard))) {
                     kept.add(shard);
                 }
             }
             needed = kept;
         }
         if (!needed.isEmpty()) {
-            List<PlannedShard> now = beside(needed);
+            List<PlannedShard> nextStep = withFittingTargets(needed);
             model.clear();
-            now.forEach(model::put);
+            nextStep.forEach(model::add);
         }
     }
 
-    /** Whether there is room for a shard beside what its worker is given, and what stays. */
-    private static boolean hasRoom(PlannedShard stays, List<PlannedShard> others) {
-        long free = stays.load().freeBytes();
+    /** True if a shard fits next to its worker's new assignment and the other shards that stay. */
+    private static boolean hasMemoryFor(PlannedShard retainedShard, List<PlannedShard> others) {
+        long free = retainedShard.worker().freeBytes();
         for (PlannedShard other : others) {
-            free -= other.load() == stays.load() ? other.bytes() : 0;
+            free -= other.worker() == retainedShard.worker() ? other.memoryBytes() : 0;
         }
-        return free >= stays.bytes();
+        return free >= retainedShard.memoryBytes();
     }
 
-    /** Whether its worker is given its blocks again. */
-    private static boolean renewed(PlannedShard shard) {
-        return shard.load().shards().stream()
-                .anyMatch(given -> given.model() == shard.model() && within(shard, List.of(given)));
+    /** True if the shard's worker is assigned the same layers again. */
+    private static boolean isReassigned(PlannedShard shard) {
+        return shard.worker().shards().stream()
+                .anyMatch(assigned ->
+                        assigned.model() == shard.model() && isCoveredBy(shard, List.of(assigned)));
     }
 
-    private List<PlannedShard> beside(List<PlannedShard> needed) {
-        List<PlannedShard> now = new ArrayList<>(needed);
+    private List<PlannedShard> withFittingTargets(List<PlannedShard> needed) {
+        List<PlannedShard> nextStep = new ArrayList<>(needed);
         for (PlannedShard shard : target) {
-            if (before.stream().anyMatch(shard::same) || fits(shard, needed)) {
-                now.add(shard);
+            if (initial.stream().anyMatch(shard::sameAs) || fits(shard, needed)) {
+                nextStep.add(shard);
             }
         }
-        return now;
+        return nextStep;
     }
 
     private static boolean fits(PlannedShard shard, List<PlannedShard> needed) {
-        long free = shard.load().freeBytes();
-        for (PlannedShard stays : needed) {
-            if (stays.load() == shard.load()) {
-                free -= stays.bytes();
-                if (stays.span().equals(shard.span())) {
+        long free = shard.worker().freeBytes();
+        for (PlannedShard retainedShard : needed) {
+            if (retainedShard.worker() == shard.worker()) {
+                free -= retainedShard.memoryBytes();
+                if (retainedShard.span().equals(shard.span())) {
                     return false;
                 }
             }
@@ -155,97 +164,106 @@ final class Handover {
     }
 
     /**
-     * Those of {@code some} without which no chain would serve beside {@code others}, or one that
-     * depends on too many workers; of a model that is not whole, those with a block of their own.
+     * Returns the candidates that must stay because, with only {@code others}, there would be no
+     * chain or too many critical workers. For an incomplete model, returns those that hold the only
+     * copy of a layer.
      */
-    private List<PlannedShard> needed(List<PlannedShard> some, List<PlannedShard> others) {
-        List<PlannedShard> kept = new ArrayList<>(some);
-        for (PlannedShard shard : some) {
+    private List<PlannedShard> stillNeeded(
+            List<PlannedShard> candidates, List<PlannedShard> others) {
+        List<PlannedShard> kept = new ArrayList<>(candidates);
+        for (PlannedShard shard : candidates) {
             kept.remove(shard);
-            List<PlannedShard> left = new ArrayList<>(others);
-            left.addAll(kept);
-            if (!(whole ? spared(shard, left) : within(shard, left))) {
+            List<PlannedShard> remaining = new ArrayList<>(others);
+            remaining.addAll(kept);
+            if (!(hasChain ? isRemovable(shard, remaining) : isCoveredBy(shard, remaining))) {
                 kept.add(shard);
             }
         }
         return kept;
     }
 
-    /** Whether a chain is left, and one as good; nobody gives up anything for one that leaves. */
-    private boolean spared(PlannedShard shard, List<PlannedShard> left) {
-        boolean leaves = model.leaving().contains(shard);
-        return Redundancy.indispensable(model.blocks(), left) <= mostIndispensable
-                && chain(left)
-                && (leaves || !wholeWithoutLeavers || chain(withoutLeavers(left)));
+    /**
+     * True if an equally redundant chain remains without the shard. A shard is never dropped in
+     * favor of a leaving worker.
+     */
+    private boolean isRemovable(PlannedShard shard, List<PlannedShard> remaining) {
+        boolean onLeavingWorker = model.leavingShards().contains(shard);
+        return Redundancy.criticalWorkers(model.blockCount(), remaining) <= maxCriticalWorkers
+                && formsChain(remaining)
+                && (onLeavingWorker
+                        || !hasChainWithoutLeavers
+                        || formsChain(withoutLeavers(remaining)));
     }
 
     private List<PlannedShard> withoutLeavers(List<PlannedShard> shards) {
-        return shards.stream().filter(shard -> !model.leaving().contains(shard)).toList();
+        return shards.stream().filter(shard -> !model.leavingShards().contains(shard)).toList();
     }
 
-    /** Whether every block of a shard is in one of the others. */
-    private static boolean within(PlannedShard shard, List<PlannedShard> others) {
+    /** True if every layer of the shard is in one of the others. */
+    private static boolean isCoveredBy(PlannedShard shard, List<PlannedShard> others) {
         for (int block = shard.span().first(); block < shard.span().end(); block++) {
-            int one = block;
-            if (others.stream().noneMatch(o -> o.span().first() <= one && one < o.span().end())) {
+            int layer = block;
+            if (others.stream()
+                    .noneMatch(o -> o.span().first() <= layer && layer < o.span().end())) {
                 return false;
             }
         }
         return true;
     }
 
-    private boolean chain(List<PlannedShard> shards) {
+    private boolean formsChain(List<PlannedShard> shards) {
         Set<Span> spans = new LinkedHashSet<>();
         Set<WorkerAllocation> workers = new LinkedHashSet<>();
         for (PlannedShard shard : shards) {
             spans.add(shard.span());
-            workers.add(shard.load());
+            workers.add(shard.worker());
         }
-        if (Chains.shortest(model.blocks(), spans) == 0) {
+        if (Chains.minStages(model.blockCount(), spans) == 0) {
             return false;
         }
         return workers.size() == shards.size()
-                || chainOfThoseWhoAreSeveralStages(shards)
-                || Chains.all(model.blocks(), spans).stream()
-                        .anyMatch(chain -> manned(chain, shards));
+                || formsMultiStageChain(shards)
+                || Chains.all(model.blockCount(), spans).stream()
+                        .anyMatch(chain -> hasDistinctWorkers(chain, shards));
     }
 
     /**
-     * One that can't be, such as a newcomer of an older release, takes no route from the others.
+     * Checks for a chain of multi-stage workers only, so that a single-stage worker (such as a new
+     * one on an older release) does not invalidate their route.
      */
-    private boolean chainOfThoseWhoAreSeveralStages(List<PlannedShard> shards) {
+    private boolean formsMultiStageChain(List<PlannedShard> shards) {
         Set<Span> spans = new LinkedHashSet<>();
         for (PlannedShard shard : shards) {
-            if (shard.load().severalStages()) {
+            if (shard.worker().supportsMultiStage()) {
                 spans.add(shard.span());
             }
         }
-        return Chains.shortest(model.blocks(), spans) > 0;
+        return Chains.minStages(model.blockCount(), spans) > 0;
     }
 
-    /** Whether every span of a chain has a worker to itself. */
-    private static boolean manned(List<Span> chain, List<PlannedShard> shards) {
-        Map<WorkerAllocation, Span> seats = new LinkedHashMap<>();
+    /** True if every span of the chain can have its own worker (bipartite matching). */
+    private static boolean hasDistinctWorkers(List<Span> chain, List<PlannedShard> shards) {
+        Map<WorkerAllocation, Span> matching = new LinkedHashMap<>();
         for (Span span : chain) {
-            if (!seated(span, shards, seats, new LinkedHashSet<>())) {
+            if (!tryMatch(span, shards, matching, new LinkedHashSet<>())) {
                 return false;
             }
         }
         return true;
     }
 
-    /** Finds a worker for a span, if need be one that can be spared elsewhere. */
-    private static boolean seated(
+    /** Matches a span to a worker, reassigning earlier matches if necessary. */
+    private static boolean tryMatch(
             Span span,
             List<PlannedShard> shards,
-            Map<WorkerAllocation, Span> seats,
+            Map<WorkerAllocation, Span> matching,
             Set<WorkerAllocation> tried) {
         for (PlannedShard shard : shards) {
-            WorkerAllocation load = shard.load();
-            if (shard.span().equals(span) && tried.add(load)) {
-                Span other = seats.get(load);
-                if (other == null || seated(other, shards, seats, tried)) {
-                    seats.put(load, span);
+            WorkerAllocation worker = shard.worker();
+            if (shard.span().equals(span) && tried.add(worker)) {
+                Span other = matching.get(worker);
+                if (other == null || tryMatch(other, shards, matching, tried)) {
+                    matching.put(worker, span);
                     return true;
                 }
             }

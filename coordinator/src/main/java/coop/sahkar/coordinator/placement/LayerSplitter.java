@@ -7,59 +7,64 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Cuts one model for workers in a given order, each getting at least one unit (the smallest part
- * that {@link coop.sahkar.proto.Cuts} allows). The cut first minimizes the slowest stage; then,
- * among cuts that are hardly slower, it takes the one whose spans are proportional to speed, which
- * is steadier and easier to read.
+ * Splits one model across workers in a given order, each getting at least one unit (the smallest
+ * part that {@link coop.sahkar.proto.Cuts} allows). First minimizes the time of the slowest stage.
+ * Then, among nearly as fast splits, picks the one whose spans are proportional to worker speed,
+ * which is more stable and easier to understand.
  */
 final class LayerSplitter {
-    /** How much slower than the best the slowest stage may be for the sake of an even cut. */
+    /**
+     * The factor by which the slowest stage may exceed the optimum in favor of a proportional
+     * split.
+     */
     private static final double TOLERANCE = 1.2;
 
     private static final int SEARCH_STEPS = 48;
 
-    private final ModelAllocation holding;
+    private final ModelAllocation model;
     private final Cuts cuts;
     private final List<WorkerAllocation> order;
     private final int kvCells;
     private final int units;
 
-    LayerSplitter(ModelAllocation holding, List<WorkerAllocation> order, int kvCells) {
-        this.holding = holding;
-        this.cuts = holding.model().cuts();
+    LayerSplitter(ModelAllocation model, List<WorkerAllocation> order, int kvCells) {
+        this.model = model;
+        this.cuts = model.spec().cuts();
         this.order = order;
         this.kvCells = kvCells;
         this.units = cuts.units();
     }
 
-    /** The best cut, or null when the workers' memory does not hold the model in this order. */
-    @Nullable Chain cut() {
-        if (order.size() > units || !feasible(0, 0, Long.MAX_VALUE)) {
+    /**
+     * Returns the best split, or null if the model does not fit the workers' memory in this order.
+     */
+    @Nullable Chain split() {
+        if (order.size() > units || !isFeasible(0, 0, Long.MAX_VALUE)) {
             return null;
         }
-        long slowest = fastest();
+        long slowest = minBottleneckNanos();
         long allowed = (long) (slowest * TOLERANCE);
         List<Span> spans = new ArrayList<>();
         int unit = 0;
         for (int stage = 0; stage < order.size(); stage++) {
-            int taken = proportional(stage, unit, allowed);
-            spans.add(cuts.span(unit, unit + taken));
-            unit += taken;
+            int count = proportionalUnits(stage, unit, allowed);
+            spans.add(cuts.span(unit, unit + count));
+            unit += count;
         }
         return new Chain(order, spans, kvCells);
     }
 
-    /** The least time for the slowest stage, by bisection. */
-    private long fastest() {
+    /** Finds the minimum time of the slowest stage by binary search. */
+    private long minBottleneckNanos() {
         long low = 0;
         long high = 1;
-        for (int i = 0; i < SEARCH_STEPS + 10 && !feasible(0, 0, high); i++) {
+        for (int i = 0; i < SEARCH_STEPS + 10 && !isFeasible(0, 0, high); i++) {
             low = high;
             high *= 2;
         }
         for (int i = 0; i < SEARCH_STEPS && low + 1 < high; i++) {
             long middle = low + (high - low) / 2;
-            if (feasible(0, 0, middle)) {
+            if (isFeasible(0, 0, middle)) {
                 high = middle;
             } else {
                 low = middle;
@@ -68,58 +73,65 @@ final class LayerSplitter {
         return high;
     }
 
-    /** Units for one stage: as near its share of the speed as leaves a cut for the others. */
-    private int proportional(int stage, int from, long nanos) {
+    /**
+     * Returns the unit count closest to the stage's share of the speed that leaves a feasible split
+     * for later stages.
+     */
+    private int proportionalUnits(int stage, int from, long maxNanos) {
         if (stage == order.size() - 1) {
             return units - from;
         }
         long speed = 0;
-        for (WorkerAllocation load : order.subList(stage, order.size())) {
-            speed += load.bytesPerSecond();
+        for (WorkerAllocation worker : order.subList(stage, order.size())) {
+            speed += worker.bytesPerSecond();
         }
         double share = (double) order.get(stage).bytesPerSecond() / speed * (units - from);
         int best = 0;
-        int most = most(stage, from, nanos);
-        for (int taken = 1; taken <= most; taken++) {
-            // Of two as near the longer one: what is left over is the tail's, which has more to do.
-            boolean nearer = best == 0 || Math.abs(taken - share) <= Math.abs(best - share);
-            if (nearer && feasible(stage + 1, from + taken, nanos)) {
-                best = taken;
+        int maxUnits = maxUnits(stage, from, maxNanos);
+        for (int count = 1; count <= maxUnits; count++) {
+            // On a tie take the longer span: the remainder goes to the tail, which has more work.
+            boolean closer = best == 0 || Math.abs(count - share) <= Math.abs(best - share);
+            if (closer && isFeasible(stage + 1, from + count, maxNanos)) {
+                best = count;
             }
         }
         return best;
     }
 
     /**
-     * Whether the stages from {@code stage} on can serve the units from {@code from} on in time.
+     * True if the stages from {@code stage} on can serve the units from {@code from} on within the
+     * time limit.
      */
-    private boolean feasible(int stage, int from, long nanos) {
+    private boolean isFeasible(int stage, int from, long maxNanos) {
         int unit = from;
         for (int s = stage; s < order.size(); s++) {
-            int taken = most(s, unit, nanos);
-            if (taken == 0) {
+            int count = maxUnits(s, unit, maxNanos);
+            if (count == 0) {
                 return false;
             }
-            unit += taken;
+            unit += count;
         }
         return unit == units;
     }
 
-    /** Most units a stage can serve from {@code from} on, leaving one for each stage after it. */
-    private int most(int stage, int from, long nanos) {
-        WorkerAllocation load = order.get(stage);
+    /**
+     * Returns the most units a stage can serve starting at {@code from}, leaving one for each later
+     * stage.
+     */
+    private int maxUnits(int stage, int from, long maxNanos) {
+        WorkerAllocation worker = order.get(stage);
         int fits = 0;
         int tooMany = units - from - (order.size() - 1 - stage) + 1;
         while (fits + 1 < tooMany) {
-            int taken = (fits + tooMany) / 2;
-            Span span = cuts.span(from, from + taken);
-            boolean can =
-                    holding.canGive(load, span, kvCells)
-                            && holding.costs().nanos(span, load) <= nanos;
-            if (can) {
-                fits = taken;
+            int count = (fits + tooMany) / 2;
+            Span span = cuts.span(from, from + count);
+            boolean ok =
+                    model.canAssign(worker, span, kvCells)
+                            && model.costs().tokenNanos(span, worker) <= maxNanos;
+            if (ok) {
+                fits = count;
             } else {
-                tooMany = taken;
+                tooMany = count;
             }
         }
         return fits;

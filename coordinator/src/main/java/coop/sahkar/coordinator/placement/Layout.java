@@ -5,154 +5,154 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * Who holds what of a few models on a few workers, as numbers that a search can change quickly.
+ * A candidate placement of a few models on a few workers, stored as arrays that a search can modify
+ * quickly.
  *
- * <p>Each model is cut at a grid of places; a worker holds the part between two places of a model,
- * or nothing of it.
+ * <p>Each model is split at a grid of points. A worker holds the layers between two points of a
+ * model, or nothing of it.
  */
 final class Layout {
-    /** Rounds in which workers shift their time to the models that fare worst. */
+    /** The number of rounds in which workers shift compute time to the worst-served models. */
     private static final int SHARING_ROUNDS = 6;
 
-    /** How much it counts against a layout that a model has a further stage. */
-    private static final double STAGE_PRICE = 0.02;
+    /** The score penalty for each additional stage of a model. */
+    private static final double STAGE_PENALTY = 0.02;
 
-    /** What a model counts for that has no chain. */
-    private static final double UNCOVERED = -100;
-
-    /**
-     * What it counts for that all models outlive any loss and get what is asked: above all else.
-     */
-    private static final double SAFE = 10;
+    /** The score of a model without a complete chain. */
+    private static final double UNCOVERED_SCORE = -100;
 
     /**
-     * The part of what is asked that is as good as all of it: demand is told in steps of four, and
-     * workers' time is shared out more cleverly than here.
+     * The bonus when all models survive the loss of any worker and meet their demand. It outweighs
+     * all other terms.
      */
-    private static final double ENOUGH = 0.5;
-
-    /** How much each worker counts against a layout without whom a model has no chain. */
-    private static final double INDISPENSABLE_PRICE = 0.02;
+    private static final double REDUNDANCY_BONUS = 10;
 
     /**
-     * The same for the only head of a model in parts: second holders of other parts can be had from
-     * workers that hold one already, but a head must do without them.
+     * The share of demand that counts as fully met: demand is quantized to powers of four, and real
+     * workers share their time better than this estimate.
      */
-    private static final double ONLY_HEAD_PRICE = 2;
+    private static final double SUFFICIENT_DEMAND_SHARE = 0.5;
+
+    /** The penalty for each worker that is a single point of failure for a model. */
+    private static final double CRITICAL_WORKER_PENALTY = 0.02;
+
+    /**
+     * The penalty for a single head in a model with a forced split. Other spans can get replicas on
+     * workers that already hold a span, but the head cannot.
+     */
+    private static final double SINGLE_HEAD_PENALTY = 2;
 
     private final List<ModelAllocation> models;
-    private final List<WorkerAllocation> loads;
+    private final List<WorkerAllocation> workers;
     private final long[] memory;
     private final int[] kvCells;
-    private final double fetchPrice;
-    private final long allBytes;
+    private final double fetchPenalty;
+    private final long totalWeightBytes;
 
-    /** By model: the blocks where it is cut, first and last included. */
+    /** By model, the layer boundaries of its grid, including the first and last. */
     private final int[][] grids;
 
-    /** By worker and model: first and end place; -1 for nothing. */
+    /** By worker and model, the first and end grid point of the span held; first is -1 for none. */
     private final int[][] firsts;
 
     private final int[][] ends;
 
     /**
-     * What a layout is made for: workers with what other models leave them.
+     * Creates an empty layout for workers with the memory that other models leave free.
      *
-     * @param fetchPrice how much it counts against a layout that all weights of the models are
-     *     fetched once
+     * @param fetchPenalty the penalty for downloading all weights of the models once
      */
     Layout(
             List<ModelAllocation> models,
-            List<WorkerAllocation> loads,
+            List<WorkerAllocation> workers,
             long[] memory,
             int[] kvCells,
-            double fetchPrice) {
-        this.fetchPrice = fetchPrice;
+            double fetchPenalty) {
+        this.fetchPenalty = fetchPenalty;
         this.models = models;
-        this.loads = loads;
+        this.workers = workers;
         this.memory = memory;
         this.kvCells = kvCells;
         this.grids = new int[models.size()][];
-        this.firsts = new int[loads.size()][models.size()];
-        this.ends = new int[loads.size()][models.size()];
+        this.firsts = new int[workers.size()][models.size()];
+        this.ends = new int[workers.size()][models.size()];
         long bytes = 0;
         for (ModelAllocation model : models) {
-            bytes += model.costs().weightBytes(new Span(0, model.blocks()));
+            bytes += model.costs().weightBytes(new Span(0, model.blockCount()));
         }
-        this.allBytes = bytes;
-        for (int load = 0; load < loads.size(); load++) {
-            clear(load);
+        this.totalWeightBytes = bytes;
+        for (int worker = 0; worker < workers.size(); worker++) {
+            clear(worker);
         }
     }
 
-    /** A copy to be changed. */
     Layout copy() {
-        return priced(fetchPrice);
+        return withFetchPenalty(fetchPenalty);
     }
 
-    /** A copy in which what is fetched counts otherwise. */
-    Layout priced(double otherFetchPrice) {
-        Layout copy = new Layout(models, loads, memory, kvCells, otherFetchPrice);
-        copy.set(this);
+    /** Returns a copy with a different download penalty. */
+    Layout withFetchPenalty(double newFetchPenalty) {
+        Layout copy = new Layout(models, workers, memory, kvCells, newFetchPenalty);
+        copy.copyFrom(this);
         return copy;
     }
 
-    /** Takes over what another of the same pool says. */
-    void set(Layout other) {
+    /** Copies the grids and assignments of another layout of the same pool. */
+    void copyFrom(Layout other) {
         for (int model = 0; model < grids.length; model++) {
             grids[model] = other.grids[model];
         }
-        for (int load = 0; load < firsts.length; load++) {
-            System.arraycopy(other.firsts[load], 0, firsts[load], 0, grids.length);
-            System.arraycopy(other.ends[load], 0, ends[load], 0, grids.length);
+        for (int worker = 0; worker < firsts.length; worker++) {
+            System.arraycopy(other.firsts[worker], 0, firsts[worker], 0, grids.length);
+            System.arraycopy(other.ends[worker], 0, ends[worker], 0, grids.length);
         }
     }
 
-    /** What one worker holds, to be given back to {@link #setRow}. */
-    int[][] row(int load) {
-        return new int[][] {firsts[load].clone(), ends[load].clone()};
+    /** Returns a copy of one worker's assignments for {@link #setRow}. */
+    int[][] row(int worker) {
+        return new int[][] {firsts[worker].clone(), ends[worker].clone()};
     }
 
-    /** Has a worker hold what it held. */
-    void setRow(int load, int[][] row) {
-        firsts[load] = row[0];
-        ends[load] = row[1];
+    /** Restores one worker's assignments. */
+    void setRow(int worker, int[][] row) {
+        firsts[worker] = row[0];
+        ends[worker] = row[1];
     }
 
-    int places(int model) {
+    int segmentCount(int model) {
         return grids[model].length - 1;
     }
 
-    /** Cuts a model anew; nobody holds anything of it then. */
-    void cut(int model, int[] grid) {
+    /** Sets a model's grid and clears all its assignments. */
+    void setGrid(int model, int[] grid) {
         grids[model] = grid;
-        for (int load = 0; load < firsts.length; load++) {
-            firsts[load][model] = -1;
+        for (int worker = 0; worker < firsts.length; worker++) {
+            firsts[worker][model] = -1;
         }
     }
 
-    /** Takes everything from a worker. */
-    void clear(int load) {
-        Arrays.fill(firsts[load], -1);
+    /** Removes all assignments of a worker. */
+    void clear(int worker) {
+        Arrays.fill(firsts[worker], -1);
     }
 
-    /** Gives a worker a part of a model instead of what it had of it; first -1 for nothing. */
-    void give(int load, int model, int first, int end) {
-        firsts[load][model] = first;
-        ends[load][model] = end;
+    /** Replaces a worker's span of a model; {@code first} is -1 for none. */
+    void assign(int worker, int model, int first, int end) {
+        firsts[worker][model] = first;
+        ends[worker][model] = end;
     }
 
-    boolean holds(int load, int model) {
-        return firsts[load][model] >= 0;
+    boolean holds(int worker, int model) {
+        return firsts[worker][model] >= 0;
     }
 
-    boolean holdsExactly(int load, int model, int first, int end) {
-        return firsts[load][model] == first && (first < 0 || ends[load][model] == end);
+    boolean holdsExactly(int worker, int model, int first, int end) {
+        return firsts[worker][model] == first && (first < 0 || ends[worker][model] == end);
     }
 
-    /** What a worker holds of a model. */
-    Span span(int load, int model) {
-        return span(model, firsts[load][model], ends[load][model]);
+    /** Returns the span of a model that a worker holds. */
+    Span span(int worker, int model) {
+        return span(model, firsts[worker][model], ends[worker][model]);
     }
 
     Span span(int model, int first, int end) {
@@ -163,7 +163,7 @@ final class Layout {
         return kvCells[model];
     }
 
-    /** Exchanges all that two workers hold. */
+    /** Swaps all assignments of two workers. */
     void swap(int one, int other) {
         int[] first = firsts[one];
         firsts[one] = firsts[other];
@@ -173,17 +173,18 @@ final class Layout {
         ends[other] = end;
     }
 
-    /** Whether a worker may hold what it does. */
-    boolean allowed(int load) {
-        long free = memory[load];
+    /** True if the worker can hold all its assignments. */
+    boolean isFeasible(int worker) {
+        long free = memory[worker];
         for (int m = 0; m < grids.length; m++) {
-            if (firsts[load][m] >= 0) {
-                Span span = span(load, m);
+            if (firsts[worker][m] >= 0) {
+                Span span = span(worker, m);
                 ModelAllocation model = models.get(m);
-                boolean stands = stands(load, m, span);
-                free -= model.costs().bytes(span, kvCells[m]);
-                boolean takes = loads.get(load).takes(model, span) && model.obtainable(span);
-                if (free < 0 || !(stands || takes)) {
+                boolean alreadyAssigned = isAlreadyAssigned(worker, m, span);
+                free -= model.costs().memoryBytes(span, kvCells[m]);
+                boolean accepts =
+                        workers.get(worker).accepts(model, span) && model.isObtainable(span);
+                if (free < 0 || !(alreadyAssigned || accepts)) {
                     return false;
                 }
             }
@@ -191,243 +192,256 @@ final class Layout {
         return true;
     }
 
-    private boolean stands(int load, int m, Span span) {
-        PlannedShard own = loads.get(load).of(models.get(m));
-        return own != null && own.span().equals(span) && own.kvCells() == kvCells[m];
+    private boolean isAlreadyAssigned(int worker, int m, Span span) {
+        PlannedShard existing = workers.get(worker).shardOf(models.get(m));
+        return existing != null && existing.span().equals(span) && existing.kvCells() == kvCells[m];
     }
 
     /**
-     * How good it is; a difference of 0.1 is a tenth in throughput. Models that get what is asked
-     * of them and outlive the loss of any worker count above all; then what the model that fares
-     * worst gets, and all models together a little; more stages and bytes to be fetched count
-     * against.
+     * Scores the layout; a difference of 0.1 is about 10% in throughput. Models that meet their
+     * demand and survive the loss of any worker count most, then the throughput of the worst-served
+     * model, then slightly that of all models. Extra stages and downloads are penalized.
      */
     double score() {
-        double[][] time = evenTime();
+        double[][] timeShares = initialTimeShares();
         double best = -Double.MAX_VALUE;
-        double[] bestGets = new double[grids.length];
+        double[] bestSupply = new double[grids.length];
         for (int round = 0; round < SHARING_ROUNDS; round++) {
-            double[] gets = new double[grids.length];
+            double[] supply = new double[grids.length];
             double sum = 0;
             double worst = Double.MAX_VALUE;
-            for (int model = 0; model < gets.length; model++) {
-                gets[model] = perDemand(model, time);
-                double value = gets[model] > 0 ? Math.log(gets[model]) : uncovered(model);
+            for (int model = 0; model < supply.length; model++) {
+                supply[model] = supplyRatio(model, timeShares);
+                double value = supply[model] > 0 ? Math.log(supply[model]) : uncoveredScore(model);
                 sum += value;
                 worst = Math.min(worst, value);
             }
-            double value = 0.9 * worst + 0.1 * sum / gets.length;
+            double value = 0.9 * worst + 0.1 * sum / supply.length;
             if (value > best) {
                 best = value;
-                bestGets = gets;
+                bestSupply = supply;
             }
-            if (!shift(time, gets)) {
+            if (!rebalanceTime(timeShares, supply)) {
                 break;
             }
         }
-        return best + safety(bestGets) - price();
+        return best + redundancyScore(bestSupply) - penalty();
     }
 
-    private double safety(double[] gets) {
-        double safety = 0;
-        for (int m = 0; m < gets.length; m++) {
-            if (gets[m] > 0) {
-                int count = indispensable(m);
-                boolean served = gets[m] >= ENOUGH || unasked(m);
-                safety += count == 0 && served ? SAFE / gets.length : 0;
-                double price = INDISPENSABLE_PRICE * count;
-                price += inParts(m) && heads(m) == 1 ? ONLY_HEAD_PRICE : 0;
-                safety -= price / gets.length;
+    private double redundancyScore(double[] supply) {
+        double redundancyScore = 0;
+        for (int m = 0; m < supply.length; m++) {
+            if (supply[m] > 0) {
+                int count = criticalWorkers(m);
+                boolean served = supply[m] >= SUFFICIENT_DEMAND_SHARE || hasMinimalDemand(m);
+                redundancyScore += count == 0 && served ? REDUNDANCY_BONUS / supply.length : 0;
+                double penalty = CRITICAL_WORKER_PENALTY * count;
+                penalty += hasForcedSplit(m) && headCount(m) == 1 ? SINGLE_HEAD_PENALTY : 0;
+                redundancyScore -= penalty / supply.length;
             }
         }
-        return safety;
+        return redundancyScore;
     }
 
-    /** Whether no more is asked of a model than the least that is told apart. */
-    private boolean unasked(int model) {
-        return models.get(model).model().demand() <= 1;
+    /** True if the model's demand is at the lowest measurable level. */
+    private boolean hasMinimalDemand(int model) {
+        return models.get(model).spec().demand() <= 1;
     }
 
-    /** Whether every model has a chain whoever goes. */
-    boolean safe() {
+    /** True if every model keeps a chain after the loss of any one worker. */
+    boolean isRedundant() {
         for (int m = 0; m < grids.length; m++) {
             int[] column = column(firsts, m);
             boolean held = Arrays.stream(column).anyMatch(first -> first >= 0);
-            if (!held || indispensable(m) > 0) {
+            if (!held || criticalWorkers(m) > 0) {
                 return false;
             }
         }
         return true;
     }
 
-    /** Whether each worker holds exactly one of a number of parts. */
-    private boolean inParts(int model) {
-        return models.get(model).model().minStages() > 1;
+    /** True if the model requires several stages, so that each worker holds exactly one segment. */
+    private boolean hasForcedSplit(int model) {
+        return models.get(model).spec().minStages() > 1;
     }
 
-    private int heads(int model) {
+    private int headCount(int model) {
         return (int) Arrays.stream(column(firsts, model)).filter(first -> first == 0).count();
     }
 
-    private int indispensable(int model) {
-        return Redundancy.indispensable(column(firsts, model), column(ends, model), places(model));
+    private int criticalWorkers(int model) {
+        return Redundancy.criticalWorkers(
+                column(firsts, model), column(ends, model), segmentCount(model));
     }
 
     private static int[] column(int[][] rows, int model) {
         int[] column = new int[rows.length];
-        for (int load = 0; load < rows.length; load++) {
-            column[load] = rows[load][model];
+        for (int worker = 0; worker < rows.length; worker++) {
+            column[worker] = rows[worker][model];
         }
         return column;
     }
 
-    /** No layout scores more: every worker does nothing but compute what is asked for. */
-    double bound() {
+    /**
+     * Returns an upper bound on the score, assuming that all workers spend all their time on
+     * demand.
+     */
+    double upperBound() {
         double perSecond = 0;
-        for (WorkerAllocation load : loads) {
+        for (WorkerAllocation worker : workers) {
             double nanos = 0;
             for (ModelAllocation model : models) {
-                Span whole = new Span(0, model.blocks());
-                nanos += (double) model.model().demand() * model.costs().nanos(whole, load);
+                Span whole = new Span(0, model.blockCount());
+                nanos += (double) model.spec().demand() * model.costs().tokenNanos(whole, worker);
             }
             perSecond += 1e9 / nanos;
         }
-        // All models together count a tenth: one may get up to all there is.
-        return Math.log(perSecond) + 0.1 * Math.log(models.size()) + mostSafety();
+        // The mean over all models has weight 0.1, and one model may get the whole capacity.
+        return Math.log(perSecond) + 0.1 * Math.log(models.size()) + maxRedundancyScore();
     }
 
-    private double mostSafety() {
-        double most = 0;
+    private double maxRedundancyScore() {
+        double max = 0;
         for (ModelAllocation model : models) {
-            PlanModel asked = model.model();
-            long once = model.costs().weightBytes(new Span(0, model.blocks()));
-            long room = 0;
-            int able = 0;
-            for (WorkerAllocation load : loads) {
-                if (load.canLoad(asked)) {
-                    able++;
-                    room += Math.min(memory[load.index()], once);
+            PlanModel spec = model.spec();
+            long copyBytes = model.costs().weightBytes(new Span(0, model.blockCount()));
+            long usableBytes = 0;
+            int capable = 0;
+            for (WorkerAllocation worker : workers) {
+                if (worker.canLoad(spec)) {
+                    capable++;
+                    usableBytes += Math.min(memory[worker.index()], copyBytes);
                 }
             }
-            boolean parts = asked.minStages() > 1;
-            int stages = parts ? ChainFinder.leastStages(asked, able) : 1;
-            most += able >= 2 * stages && room >= 2 * once ? SAFE / models.size() : 0;
+            boolean forcedSplit = spec.minStages() > 1;
+            int stages = forcedSplit ? ChainFinder.minStages(spec, capable) : 1;
+            max +=
+                    capable >= 2 * stages && usableBytes >= 2 * copyBytes
+                            ? REDUNDANCY_BONUS / models.size()
+                            : 0;
         }
-        return most;
+        return max;
     }
 
-    /** The more of a model is held, the nearer it is to a chain. */
-    private double uncovered(int model) {
+    /** Scores an uncovered model: the more of it is assigned, the higher. */
+    private double uncoveredScore(int model) {
         int held = 0;
-        for (int place = 0; place < places(model); place++) {
-            boolean here = false;
-            for (int load = 0; load < firsts.length; load++) {
-                here |=
-                        firsts[load][model] >= 0
-                                && firsts[load][model] <= place
-                                && place < ends[load][model];
+        for (int point = 0; point < segmentCount(model); point++) {
+            boolean covered = false;
+            for (int worker = 0; worker < firsts.length; worker++) {
+                covered |=
+                        firsts[worker][model] >= 0
+                                && firsts[worker][model] <= point
+                                && point < ends[worker][model];
             }
-            held += here ? 1 : 0;
+            held += covered ? 1 : 0;
         }
-        return UNCOVERED * (1 - 0.5 * held / places(model));
+        return UNCOVERED_SCORE * (1 - 0.5 * held / segmentCount(model));
     }
 
-    private double price() {
+    private double penalty() {
         double stages = 0;
         for (int model = 0; model < grids.length; model++) {
-            stages += cutsUsed(model);
+            stages += splitPointsUsed(model);
         }
-        return STAGE_PRICE * stages / grids.length
-                + fetchPrice * ((double) fetchedBytes() / Math.max(1, allBytes));
+        return STAGE_PENALTY * stages / grids.length
+                + fetchPenalty * ((double) fetchedBytes() / Math.max(1, totalWeightBytes));
     }
 
-    /** Places between the ends of a model at which a part of it that is held begins. */
-    private int cutsUsed(int model) {
-        boolean[] used = new boolean[places(model) + 1];
+    /** Counts the interior grid points at which an assigned span begins. */
+    private int splitPointsUsed(int model) {
+        boolean[] used = new boolean[segmentCount(model) + 1];
         int cuts = 0;
         for (int[] first : firsts) {
-            int place = first[model];
-            cuts += place > 0 && !used[place] ? 1 : 0;
-            if (place > 0) {
-                used[place] = true;
+            int point = first[model];
+            cuts += point > 0 && !used[point] ? 1 : 0;
+            if (point > 0) {
+                used[point] = true;
             }
         }
         return cuts;
     }
 
-    /** Cuts a model more finely, and leaves everybody what they have. */
-    boolean recut(int model, int[] grid) {
-        for (int load = 0; load < firsts.length; load++) {
-            if (firsts[load][model] >= 0) {
-                Span span = span(load, model);
+    /**
+     * Switches a model to a finer grid and keeps all assignments. Returns false if a span boundary
+     * is not on the new grid.
+     */
+    boolean refineGrid(int model, int[] grid) {
+        for (int worker = 0; worker < firsts.length; worker++) {
+            if (firsts[worker][model] >= 0) {
+                Span span = span(worker, model);
                 int first = Arrays.binarySearch(grid, span.first());
                 int end = Arrays.binarySearch(grid, span.end());
                 if (first < 0 || end < 0) {
                     return false;
                 }
-                firsts[load][model] = first;
-                ends[load][model] = end;
+                firsts[worker][model] = first;
+                ends[worker][model] = end;
             }
         }
         grids[model] = grid;
         return true;
     }
 
-    /** Weights to be fetched for it. */
+    /** Returns the weight bytes that must be downloaded for this layout. */
     long fetchedBytes() {
         long bytes = 0;
-        for (int load = 0; load < firsts.length; load++) {
+        for (int worker = 0; worker < firsts.length; worker++) {
             for (int m = 0; m < grids.length; m++) {
-                if (firsts[load][m] >= 0 && !stands(load, m, span(load, m))) {
-                    bytes += models.get(m).costs().weightBytes(span(load, m));
+                if (firsts[worker][m] >= 0 && !isAlreadyAssigned(worker, m, span(worker, m))) {
+                    bytes += models.get(m).costs().weightBytes(span(worker, m));
                 }
             }
         }
         return bytes;
     }
 
-    private double[][] evenTime() {
-        double[][] time = new double[firsts.length][grids.length];
-        for (int load = 0; load < firsts.length; load++) {
+    private double[][] initialTimeShares() {
+        double[][] timeShares = new double[firsts.length][grids.length];
+        for (int worker = 0; worker < firsts.length; worker++) {
             for (int m = 0; m < grids.length; m++) {
-                time[load][m] =
-                        firsts[load][m] < 0
+                timeShares[worker][m] =
+                        firsts[worker][m] < 0
                                 ? 0
-                                : (double) nanos(load, m) * models.get(m).model().demand();
+                                : (double) tokenNanos(worker, m) * models.get(m).spec().demand();
             }
-            normalize(time[load]);
+            normalize(timeShares[worker]);
         }
-        return time;
+        return timeShares;
     }
 
-    private long nanos(int load, int m) {
-        return models.get(m).costs().nanos(span(load, m), loads.get(load));
+    private long tokenNanos(int worker, int m) {
+        return models.get(m).costs().tokenNanos(span(worker, m), workers.get(worker));
     }
 
-    private double perDemand(int m, double[][] time) {
-        int last = places(m);
+    private double supplyRatio(int m, double[][] timeShares) {
+        int last = segmentCount(m);
         double[][] rates = new double[last + 1][last + 1];
-        for (int load = 0; load < firsts.length; load++) {
-            if (firsts[load][m] >= 0) {
-                rates[firsts[load][m]][ends[load][m]] += 1e9 * time[load][m] / nanos(load, m);
+        for (int worker = 0; worker < firsts.length; worker++) {
+            if (firsts[worker][m] >= 0) {
+                rates[firsts[worker][m]][ends[worker][m]] +=
+                        1e9 * timeShares[worker][m] / tokenNanos(worker, m);
             }
         }
-        return MaxFlow.most(rates) / models.get(m).model().demand();
+        return MaxFlow.compute(rates) / models.get(m).spec().demand();
     }
 
-    /** Gives more of each worker's time to models that fare badly; whether anybody has a choice. */
-    private boolean shift(double[][] time, double[] gets) {
-        boolean choice = false;
-        for (double[] shares : time) {
+    /**
+     * Shifts each worker's time toward poorly served models. Returns true if any worker holds
+     * several models.
+     */
+    private boolean rebalanceTime(double[][] timeShares, double[] supply) {
+        boolean anyShared = false;
+        for (double[] shares : timeShares) {
             int held = 0;
             for (int m = 0; m < shares.length; m++) {
                 held += shares[m] > 0 ? 1 : 0;
-                shares[m] /= Math.max(1e-9, gets[m]);
+                shares[m] /= Math.max(1e-9, supply[m]);
             }
-            choice |= held > 1;
+            anyShared |= held > 1;
             normalize(shares);
         }
-        return choice;
+        return anyShared;
     }
 
     private static void normalize(double[] shares) {

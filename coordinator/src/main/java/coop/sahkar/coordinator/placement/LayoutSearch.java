@@ -5,46 +5,51 @@ import java.util.Comparator;
 import java.util.List;
 
 /**
- * Looks for a better layout of a few models on a few workers: every sensible cut of each model, and
- * for each the changes of one worker, or of two that change places, until none helps. It looks at
- * so many layouts and no more, always the same for the same pool.
+ * Searches for a better layout of a few models on a few workers by hill climbing. For every
+ * plausible split of each model it tries single-worker changes and swaps of two workers until none
+ * helps. Deterministic, with a fixed budget of layouts.
  */
 final class LayoutSearch {
-    private static final double LEAST_GAIN = 1e-3;
+    private static final double MIN_GAIN = 1e-3;
 
-    private static final Comparator<WorkerAllocation> FAST_FIRST =
+    private static final Comparator<WorkerAllocation> FASTEST_FIRST =
             Comparator.comparingLong((WorkerAllocation l) -> -l.bytesPerSecond())
                     .thenComparingInt(WorkerAllocation::index);
 
-    private static final Comparator<WorkerAllocation> TIGHT_FIRST =
+    private static final Comparator<WorkerAllocation> SMALLEST_FIRST =
             Comparator.comparingLong(WorkerAllocation::memoryBytes)
                     .thenComparingInt(WorkerAllocation::index);
 
     private final List<ModelAllocation> models;
-    private final List<WorkerAllocation> loads;
-    private final int pairs;
+    private final List<WorkerAllocation> workers;
+    private final int pairBudget;
     private int budget;
 
     /**
-     * @param budget layouts to look at in which one worker changes, or two change places
-     * @param pairs layouts to look at in which two workers change at will
+     * Creates a search.
+     *
+     * @param budget the number of layouts to evaluate for single-worker changes and swaps
+     * @param pairBudget the number of layouts to evaluate for arbitrary changes of two workers
      */
     LayoutSearch(
-            List<ModelAllocation> models, List<WorkerAllocation> loads, int budget, int pairs) {
-        this.pairs = pairs;
+            List<ModelAllocation> models,
+            List<WorkerAllocation> workers,
+            int budget,
+            int pairBudget) {
+        this.pairBudget = pairBudget;
         this.models = models;
-        this.loads = loads;
+        this.workers = workers;
         this.budget = budget;
     }
 
-    /** The best found, at least as good as {@code start}. */
-    Layout from(Layout start) {
-        Layout best = overGrids(start);
-        new PairSearch(models, loads, pairs).improve(best);
+    /** Returns the best layout found, which is at least as good as {@code start}. */
+    Layout improve(Layout start) {
+        Layout best = searchGrids(start);
+        new PairSearch(models, workers, pairBudget).improve(best);
         return best;
     }
 
-    private Layout overGrids(Layout start) {
+    private Layout searchGrids(Layout start) {
         Layout best = start.copy();
         double bestScore = climb(best);
         for (int pass = 0; pass < Math.min(2, models.size()); pass++) {
@@ -53,12 +58,13 @@ final class LayoutSearch {
                     if (budget <= 0) {
                         return best;
                     }
-                    for (Comparator<WorkerAllocation> order : List.of(FAST_FIRST, TIGHT_FIRST)) {
+                    for (Comparator<WorkerAllocation> order :
+                            List.of(FASTEST_FIRST, SMALLEST_FIRST)) {
                         Layout trial = best.copy();
-                        trial.cut(m, grid);
-                        spread(trial, m, order);
+                        trial.setGrid(m, grid);
+                        distribute(trial, m, order);
                         double score = climb(trial);
-                        if (score > bestScore + LEAST_GAIN) {
+                        if (score > bestScore + MIN_GAIN) {
                             best = trial;
                             bestScore = score;
                         }
@@ -70,105 +76,111 @@ final class LayoutSearch {
     }
 
     private List<int[]> grids(int m) {
-        PlanModel model = models.get(m).model();
-        int able = (int) loads.stream().filter(load -> load.canLoad(model)).count();
-        int least = ChainFinder.leastStages(model, able);
-        return SplitGrids.of(model.cuts(), least, loads.size());
+        PlanModel model = models.get(m).spec();
+        int capable = (int) workers.stream().filter(worker -> worker.canLoad(model)).count();
+        int minStages = ChainFinder.minStages(model, capable);
+        return SplitGrids.candidates(model.cuts(), minStages, workers.size());
     }
 
-    /** Gives every worker that can hold one the part that fewest have yet. */
-    private void spread(Layout layout, int m, Comparator<WorkerAllocation> by) {
-        double[] strength = new double[layout.places(m)];
-        List<WorkerAllocation> order = new ArrayList<>(loads);
-        order.sort(by);
-        for (WorkerAllocation each : order) {
-            int load = each.index();
+    /** Gives each worker the lowest-capacity segment that it can hold. */
+    private void distribute(Layout layout, int m, Comparator<WorkerAllocation> comparator) {
+        double[] capacity = new double[layout.segmentCount(m)];
+        List<WorkerAllocation> order = new ArrayList<>(workers);
+        order.sort(comparator);
+        for (WorkerAllocation allocation : order) {
+            int worker = allocation.index();
             int weakest = -1;
-            for (int place = 0; place < strength.length; place++) {
-                layout.give(load, m, place, place + 1);
-                boolean weaker = weakest < 0 || strength[place] < strength[weakest];
-                if (weaker && layout.allowed(load)) {
-                    weakest = place;
+            for (int segment = 0; segment < capacity.length; segment++) {
+                layout.assign(worker, m, segment, segment + 1);
+                boolean weaker = weakest < 0 || capacity[segment] < capacity[weakest];
+                if (weaker && layout.isFeasible(worker)) {
+                    weakest = segment;
                 }
             }
-            layout.give(load, m, weakest, weakest + 1);
+            layout.assign(worker, m, weakest, weakest + 1);
             if (weakest >= 0) {
-                long nanos = models.get(m).costs().nanos(layout.span(load, m), loads.get(load));
-                strength[weakest] += 1e9 / nanos;
+                long nanos =
+                        models.get(m)
+                                .costs()
+                                .tokenNanos(layout.span(worker, m), workers.get(worker));
+                capacity[weakest] += 1e9 / nanos;
             }
         }
     }
 
     private double climb(Layout layout) {
-        double score = scored(layout);
-        boolean better = true;
-        while (better && budget > 0) {
+        double score = evaluate(layout);
+        boolean improved = true;
+        while (improved && budget > 0) {
             double before = score;
-            for (int load = 0; load < loads.size(); load++) {
-                score = changes(layout, load, score);
+            for (int worker = 0; worker < workers.size(); worker++) {
+                score = tryChanges(layout, worker, score);
             }
-            for (int one = 0; one < loads.size(); one++) {
-                for (int other = one + 1; other < loads.size(); other++) {
-                    score = swaps(layout, one, other, score);
+            for (int one = 0; one < workers.size(); one++) {
+                for (int other = one + 1; other < workers.size(); other++) {
+                    score = trySwap(layout, one, other, score);
                 }
             }
-            better = score > before + LEAST_GAIN;
+            improved = score > before + MIN_GAIN;
         }
         return score;
     }
 
-    private double changes(Layout layout, int load, double start) {
+    private double tryChanges(Layout layout, int worker, double start) {
         double score = start;
         for (int m = 0; m < models.size(); m++) {
-            int places = layout.places(m);
-            boolean whole = models.get(m).model().minStages() <= 1;
-            for (int first = -1; first < places; first++) {
-                int last = first < 0 ? 0 : whole ? places : first + 1;
+            int segments = layout.segmentCount(m);
+            boolean anySpan = models.get(m).spec().minStages() <= 1;
+            for (int first = -1; first < segments; first++) {
+                int last = first < 0 ? 0 : anySpan ? segments : first + 1;
                 for (int end = first + 1; end <= last; end++) {
-                    score = change(layout, load, m, first, end, score);
+                    score = tryChange(layout, worker, m, first, end, score);
                 }
             }
         }
         return score;
     }
 
-    /** Tries a part beside what the worker has of other models, and instead of it. */
-    private double change(Layout layout, int load, int m, int first, int end, double start) {
-        if (budget <= 0 || layout.holdsExactly(load, m, first, end)) {
+    /** Tries a span both in addition to the worker's shards of other models and instead of them. */
+    private double tryChange(Layout layout, int worker, int m, int first, int end, double start) {
+        if (budget <= 0 || layout.holdsExactly(worker, m, first, end)) {
             return start;
         }
         double score = start;
-        for (int alone = 0; alone < Math.min(2, models.size()); alone++) {
-            int[][] old = layout.row(load);
-            if (alone == 1) {
-                layout.clear(load);
+        for (int exclusive = 0; exclusive < Math.min(2, models.size()); exclusive++) {
+            int[][] old = layout.row(worker);
+            if (exclusive == 1) {
+                layout.clear(worker);
             }
-            layout.give(load, m, first, end);
-            double then = layout.allowed(load) ? scored(layout) : -Double.MAX_VALUE;
-            if (then > score + LEAST_GAIN) {
-                score = then;
+            layout.assign(worker, m, first, end);
+            double candidateScore =
+                    layout.isFeasible(worker) ? evaluate(layout) : -Double.MAX_VALUE;
+            if (candidateScore > score + MIN_GAIN) {
+                score = candidateScore;
             } else {
-                layout.setRow(load, old);
+                layout.setRow(worker, old);
             }
         }
         return score;
     }
 
-    private double swaps(Layout layout, int one, int other, double score) {
+    private double trySwap(Layout layout, int one, int other, double score) {
         if (budget <= 0) {
             return score;
         }
         layout.swap(one, other);
-        double then =
-                layout.allowed(one) && layout.allowed(other) ? scored(layout) : -Double.MAX_VALUE;
-        if (then > score + LEAST_GAIN) {
-            return then;
+        double candidateScore =
+                layout.isFeasible(one) && layout.isFeasible(other)
+                        ? evaluate(layout)
+                        : -Double.MAX_VALUE;
+        if (candidateScore > score + MIN_GAIN) {
+            return candidateScore;
         }
         layout.swap(one, other);
         return score;
     }
 
-    private double scored(Layout layout) {
+    private double evaluate(Layout layout) {
         budget--;
         return layout.score();
     }

@@ -3,69 +3,71 @@ package coop.sahkar.coordinator.placement;
 import java.util.Arrays;
 
 /**
- * The most tokens per second that can pass from the first place of a model to its last when its
- * spans have given rates: a maximum flow over the few places where it is cut.
+ * Computes a model's maximum throughput in tokens per second, given the rate of each span. This is
+ * a maximum flow (Edmonds-Karp) whose nodes are the model's few split points.
  */
 final class MaxFlow {
-    private static final double LEAST = 1e-9;
+    private static final double EPSILON = 1e-9;
 
-    private final double[][] left;
-    private final int[] from;
-    private final int places;
+    private final double[][] residual;
+    private final int[] parent;
+    private final int nodeCount;
 
     private MaxFlow(double[][] rates) {
-        this.places = rates.length;
-        this.left = rates;
-        this.from = new int[places];
+        this.nodeCount = rates.length;
+        this.residual = rates;
+        this.parent = new int[nodeCount];
     }
 
     /**
-     * @param rates the rate from each place to each, changed by the call
+     * Returns the maximum flow from the first split point to the last.
+     *
+     * @param rates the capacity between each pair of split points; modified by the call
      */
-    static double most(double[][] rates) {
+    static double compute(double[][] rates) {
         return new MaxFlow(rates).run();
     }
 
     private double run() {
         double flow = 0;
-        // Each round uses one way up; ways found by breadth first search are few.
-        for (int round = 0; round < places * places * places; round++) {
-            double more = augment();
-            if (more <= LEAST) {
+        // Each round saturates one path; breadth-first search bounds the number of rounds.
+        for (int round = 0; round < nodeCount * nodeCount * nodeCount; round++) {
+            double added = augment();
+            if (added <= EPSILON) {
                 return flow;
             }
-            flow += more;
+            flow += added;
         }
         return flow;
     }
 
     private double augment() {
-        Arrays.fill(from, -1);
-        int[] queue = new int[places];
-        int first = 0;
-        int end = 1;
-        from[0] = 0;
-        while (first < end && from[places - 1] < 0) {
-            int place = queue[first++];
-            for (int next = 1; next < places; next++) {
-                if (from[next] < 0 && left[place][next] > LEAST) {
-                    from[next] = place;
-                    queue[end++] = next;
+        Arrays.fill(parent, -1);
+        int[] queue = new int[nodeCount];
+        int queueHead = 0;
+        int queueTail = 1;
+        parent[0] = 0;
+        while (queueHead < queueTail && parent[nodeCount - 1] < 0) {
+            int node = queue[queueHead++];
+            for (int next = 1; next < nodeCount; next++) {
+                if (parent[next] < 0 && residual[node][next] > EPSILON) {
+                    parent[next] = node;
+                    queue[queueTail++] = next;
                 }
             }
         }
-        return from[places - 1] < 0 ? 0 : push();
+        return parent[nodeCount - 1] < 0 ? 0 : push();
     }
 
     private double push() {
-        double most = Double.MAX_VALUE;
-        for (int place = places - 1; place > 0; place = from[place]) {
-            most = Math.min(most, left[from[place]][place]);
+        double bottleneck = Double.MAX_VALUE;
+        for (int node = nodeCount - 1; node > 0; node = parent[node]) {
+            bottleneck = Math.min(bottleneck, residual[parent[node]][node]);
         }
-        for (int place = places - 1; place > 0; place = from[place]) {
-            left[from[place]][place] -= most;
-            left[place][from[place]] += most;
+        for (int node = nodeCount - 1; node > 0; node = parent[node]) {
+            residual[parent[node]][node] -= bottleneck;
+            residual[node][parent[node]] += bottleneck;
         }
-        return most;
+        return bottleneck;
     }
 }

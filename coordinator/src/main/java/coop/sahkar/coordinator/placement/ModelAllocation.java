@@ -9,118 +9,126 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** One model while a plan is made: who is to hold which of its spans. */
+/** The mutable state of one model during planning: which workers are assigned which spans. */
 final class ModelAllocation {
     private static final int UNKNOWN = -1;
 
-    private final PlanModel model;
+    private final PlanModel spec;
     private final SpanCosts costs;
     private final boolean[] served;
 
-    /** Blocks whose bytes somebody here has, served or on a disk. */
-    private final boolean[] held;
+    /** By layer, whether a live worker has its weights, loaded or on disk. */
+    private final boolean[] stored;
 
     private final List<PlannedShard> shards = new ArrayList<>();
-    private List<PlannedShard> before = List.of();
-    private final List<PlannedShard> leaving = new ArrayList<>();
-    private final SortedMap<Span, Integer> holders = new TreeMap<>();
+    private List<PlannedShard> initialShards = List.of();
+    private final List<PlannedShard> leavingShards = new ArrayList<>();
+    private final SortedMap<Span, Integer> replicaCounts = new TreeMap<>();
 
-    /** See {@link #kvCells}; {@link #UNKNOWN} when that is to be found out again. */
+    /** The cached result of {@code kvCells()}; {@link #UNKNOWN} if it must be recomputed. */
     private int kvCells = UNKNOWN;
 
-    ModelAllocation(PlanModel model) {
-        this.model = model;
-        this.costs = new SpanCosts(model.footprint(), model.draftBytes());
-        this.served = new boolean[blocks()];
-        this.held = new boolean[blocks()];
+    ModelAllocation(PlanModel spec) {
+        this.spec = spec;
+        this.costs = new SpanCosts(spec.footprint(), spec.draftBytes());
+        this.served = new boolean[blockCount()];
+        this.stored = new boolean[blockCount()];
     }
 
     String id() {
-        return model.id();
+        return spec.id();
     }
 
-    PlanModel model() {
-        return model;
+    PlanModel spec() {
+        return spec;
     }
 
     SpanCosts costs() {
         return costs;
     }
 
-    int blocks() {
-        return model.footprint().blockCount();
+    int blockCount() {
+        return spec.footprint().blockCount();
     }
 
     List<PlannedShard> shards() {
         return shards;
     }
 
-    /** What it has now is what stands: the placement in force, at workers that are here. */
-    void stands() {
-        before = List.copyOf(shards);
+    /** Records the current shards as the baseline: the active placement on live workers. */
+    void markInitial() {
+        initialShards = List.copyOf(shards);
     }
 
-    /** What stood when the plan was begun. */
-    List<PlannedShard> before() {
-        return before;
+    /** Returns the shards that were assigned when planning began. */
+    List<PlannedShard> initialShards() {
+        return initialShards;
     }
 
-    /** Whether everybody keeps what stood when the plan was begun. */
-    boolean onlyGrew() {
-        return shards.size() >= before.size() && shards.subList(0, before.size()).equals(before);
+    /** True if shards were only added since planning began. */
+    boolean keepsInitialShards() {
+        return shards.size() >= initialShards.size()
+                && shards.subList(0, initialShards.size()).equals(initialShards);
     }
 
-    /** A worker that is about to leave serves this now. */
-    void leaves(PlannedShard shard) {
-        leaving.add(shard);
+    /** Records a shard that a leaving worker still serves. */
+    void addLeaving(PlannedShard shard) {
+        leavingShards.add(shard);
     }
 
-    /** What serves at workers that are about to leave, and may stay there for a while. */
-    List<PlannedShard> leaving() {
-        return leaving;
+    /** Returns the shards served by leaving workers, which may keep them for a while. */
+    List<PlannedShard> leavingShards() {
+        return leavingShards;
     }
 
-    /** Whoever is about to leave may go now. */
-    void letGo() {
-        leaving.clear();
+    /** Lets leaving workers drop their shards immediately. */
+    void releaseLeaving() {
+        leavingShards.clear();
     }
 
-    /** Whether a worker was to hold this when the plan was begun. */
-    boolean stood(WorkerAllocation load, Span span, int kvCells) {
-        return before.stream()
+    /** True if the worker was assigned exactly this shard when planning began. */
+    boolean wasAssigned(WorkerAllocation worker, Span span, int kvCells) {
+        return initialShards.stream()
                 .anyMatch(shard ->
-                        shard.load() == load
+                        shard.worker() == worker
                                 && shard.span().equals(span)
                                 && shard.kvCells() == kvCells);
     }
 
-    /** A worker serves these blocks now, so that others can fetch them there. */
-    void servedSomewhere(Span span) {
-        Arrays.fill(served, span.first(), Math.min(span.end(), blocks()), true);
-        heldSomewhere(span);
+    /** Records that a worker serves these layers, so that others can download them from it. */
+    void markServed(Span span) {
+        Arrays.fill(served, span.first(), Math.min(span.end(), blockCount()), true);
+        markStored(span);
     }
 
-    /** These blocks lie on a worker's disk, so that it can load them, and others fetch them. */
-    void heldSomewhere(Span span) {
-        Arrays.fill(held, Math.min(span.first(), blocks()), Math.min(span.end(), blocks()), true);
+    /**
+     * Records that these layers are on a worker's disk, so that it can load them and others can
+     * download them.
+     */
+    void markStored(Span span) {
+        Arrays.fill(
+                stored,
+                Math.min(span.first(), blockCount()),
+                Math.min(span.end(), blockCount()),
+                true);
     }
 
-    /** Whether the bytes of a span can be had. */
-    boolean obtainable(Span span) {
-        return model.sourced() || all(held, span);
+    /** True if the span's weights are available from a source or a worker. */
+    boolean isObtainable(Span span) {
+        return spec.hasSource() || allSet(stored, span);
     }
 
-    /** Whether the bytes of a shard can still be had when its worker gives it up. */
-    boolean keeps(PlannedShard shard) {
-        return model.sourced() || shard.load().holds(id(), shard.span());
+    /** True if the shard's weights remain available after its worker unloads it. */
+    boolean staysObtainable(PlannedShard shard) {
+        return spec.hasSource() || shard.worker().hasOnDisk(id(), shard.span());
     }
 
-    /** Whether each of these blocks is served by somebody. */
-    boolean servedNow(Span span) {
-        return all(served, span);
+    /** True if every layer of the span is currently served. */
+    boolean isServed(Span span) {
+        return allSet(served, span);
     }
 
-    private static boolean all(boolean[] blocks, Span span) {
+    private static boolean allSet(boolean[] blocks, Span span) {
         for (int block = span.first(); block < span.end(); block++) {
             if (!blocks[block]) {
                 return false;
@@ -129,104 +137,109 @@ final class ModelAllocation {
         return true;
     }
 
-    /** Blocks whose bytes cannot be had from anybody. */
-    List<Span> unobtainable() {
-        List<Span> had = new ArrayList<>();
-        for (int block = 0; block < blocks(); block++) {
-            if (model.sourced() || held[block]) {
-                had.add(new Span(block, block + 1));
+    /** Returns the layers whose weights are not available anywhere. */
+    List<Span> unobtainableSpans() {
+        List<Span> available = new ArrayList<>();
+        for (int block = 0; block < blockCount(); block++) {
+            if (spec.hasSource() || stored[block]) {
+                available.add(new Span(block, block + 1));
             }
         }
-        return Coverage.missing(blocks(), had);
+        return Coverage.missing(blockCount(), available);
     }
 
-    /** Whether a worker may be given a span now. */
-    boolean canGive(WorkerAllocation load, Span span, int kvCells) {
-        return load.of(this) == null
-                && costs.bytes(span, kvCells) <= load.freeBytes()
-                && load.takes(this, span)
-                && obtainable(span);
+    /** True if the span can be assigned to a worker as its only shard of this model. */
+    boolean canAssign(WorkerAllocation worker, Span span, int kvCells) {
+        return worker.shardOf(this) == null
+                && costs.memoryBytes(span, kvCells) <= worker.freeBytes()
+                && worker.accepts(this, span)
+                && isObtainable(span);
     }
 
     /**
-     * Whether a worker may be given a further part, beside those it has. Where it can stand in a
-     * route only once, others must hold what it has too.
+     * True if the span can be assigned in addition to the worker's other shards of this model. If a
+     * worker can appear only once in a route, those shards must have replicas elsewhere.
      */
-    boolean canGiveBeside(WorkerAllocation load, Span span, int kvCells, boolean severalStages) {
-        for (PlannedShard own : load.shards()) {
-            boolean apart = own.span().end() <= span.first() || span.end() <= own.span().first();
-            if (own.model() == this && !(apart && (severalStages || holders(own.span()) > 1))) {
+    boolean canAssignAdditional(
+            WorkerAllocation worker, Span span, int kvCells, boolean multiStage) {
+        for (PlannedShard existing : worker.shards()) {
+            boolean disjoint =
+                    existing.span().end() <= span.first() || span.end() <= existing.span().first();
+            if (existing.model() == this
+                    && !(disjoint && (multiStage || replicaCount(existing.span()) > 1))) {
                 return false;
             }
         }
-        return costs.bytes(span, kvCells) <= load.freeBytes()
-                && load.takes(this, span)
-                && obtainable(span);
+        return costs.memoryBytes(span, kvCells) <= worker.freeBytes()
+                && worker.accepts(this, span)
+                && isObtainable(span);
     }
 
-    PlannedShard give(WorkerAllocation load, Span span, int kvCells) {
-        PlannedShard shard = new PlannedShard(load, this, span, kvCells);
-        put(shard);
+    PlannedShard assign(WorkerAllocation worker, Span span, int kvCells) {
+        PlannedShard shard = new PlannedShard(worker, this, span, kvCells);
+        add(shard);
         return shard;
     }
 
-    void put(PlannedShard shard) {
-        boolean further = holders.containsKey(shard.span()) && shard.kvCells() <= kvCells;
-        kvCells = further ? kvCells : UNKNOWN;
+    void add(PlannedShard shard) {
+        boolean isReplica = replicaCounts.containsKey(shard.span()) && shard.kvCells() <= kvCells;
+        kvCells = isReplica ? kvCells : UNKNOWN;
         shards.add(shard);
-        holders.merge(shard.span(), 1, Integer::sum);
-        shard.load().add(shard);
+        replicaCounts.merge(shard.span(), 1, Integer::sum);
+        shard.worker().add(shard);
     }
 
-    void take(PlannedShard shard) {
+    void remove(PlannedShard shard) {
         shards.remove(shard);
         kvCells = shard.kvCells() < kvCells ? kvCells : UNKNOWN;
-        holders.computeIfPresent(shard.span(), (_, count) -> count == 1 ? null : count - 1);
-        shard.load().remove(shard);
+        replicaCounts.computeIfPresent(shard.span(), (_, count) -> count == 1 ? null : count - 1);
+        shard.worker().remove(shard);
     }
 
-    /** Takes all shards away; {@link #put} brings one back. */
+    /** Removes and returns all shards; {@link #add} restores one. */
     List<PlannedShard> clear() {
         List<PlannedShard> all = List.copyOf(shards);
-        all.forEach(this::take);
+        all.forEach(this::remove);
         return all;
     }
 
-    /** Whether a chain covers the model. */
-    boolean covered() {
+    /** True if the assigned spans form a complete chain. */
+    boolean isCovered() {
         return stages() > 0;
     }
 
-    /** Stages of the shortest chain; 0 when there is none. */
+    /** Returns the number of stages of the shortest chain; 0 if there is none. */
     int stages() {
-        return Chains.shortest(blocks(), holders.keySet());
+        return Chains.minStages(blockCount(), replicaCounts.keySet());
     }
 
-    /** The spans held, each once, in order. */
+    /** Returns the distinct assigned spans, in order. */
     Set<Span> spans() {
-        return holders.keySet();
+        return replicaCounts.keySet();
     }
 
-    /** How many are to hold exactly this span. */
-    int holders(Span span) {
-        return holders.getOrDefault(span, 0);
+    /** Returns the number of workers assigned exactly this span. */
+    int replicaCount(Span span) {
+        return replicaCounts.getOrDefault(span, 0);
     }
 
     /**
-     * Positions that sessions can have: those of the chain with the largest KV caches, of which the
-     * smallest counts; 0 without any shard. Further copies may have fewer.
+     * Returns the KV positions available to sessions: the smallest cache of the chain with the
+     * largest caches, or 0 without shards. Replicas may have fewer.
      */
     int kvCells() {
         if (kvCells == UNKNOWN) {
-            kvCells = mostCells();
+            kvCells = computeKvCells();
         }
         return kvCells;
     }
 
-    private int mostCells() {
-        SortedMap<Span, Integer> most = new TreeMap<>();
-        shards.forEach(shard -> most.merge(shard.span(), shard.kvCells(), Math::max));
-        int through = Chains.cells(blocks(), most);
-        return through > 0 ? through : most.values().stream().min(Integer::compare).orElse(0);
+    private int computeKvCells() {
+        SortedMap<Span, Integer> cellsBySpan = new TreeMap<>();
+        shards.forEach(shard -> cellsBySpan.merge(shard.span(), shard.kvCells(), Math::max));
+        int chainCells = Chains.maxKvCells(blockCount(), cellsBySpan);
+        return chainCells > 0
+                ? chainCells
+                : cellsBySpan.values().stream().min(Integer::compare).orElse(0);
     }
 }

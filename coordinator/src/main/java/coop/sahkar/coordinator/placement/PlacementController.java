@@ -16,44 +16,44 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides what to propose now. It is shown the pool again and again, plans when what a plan depends
- * on has changed and then been quiet for a moment, so that workers that start together give one
- * plan, and proposes the plan as long as it is not in force. Every coordinator plans, to explain
- * what is missing; only the leader proposes.
+ * Decides which placement commands to propose. It is polled with snapshots of the pool and replans
+ * once the planner's inputs have changed and then settled, so that workers starting together cause
+ * one plan. It proposes the plan until it is active. Every coordinator plans, in order to explain
+ * shortfalls; only the leader proposes.
  *
- * <p>Deterministic: no thread, clock or log. What it remembers is soft; losing it costs one plan.
- * Its caller proposes what it says, and need not tell it what became of that: the next sight shows.
+ * <p>Deterministic: no threads, clock or log. Its state is soft; losing it costs one plan. The
+ * caller submits the returned commands and need not report the result, which shows in the next
+ * snapshot.
  */
 public final class PlacementController {
-    /** How long things must have been quiet before a plan is made. */
-    static final int QUIET_MILLIS = 300;
+    /** How long the inputs must be unchanged before planning. */
+    static final int DEBOUNCE_MILLIS = 300;
 
-    /** A pool that is never quiet is planned after this all the same. */
-    public static final int PATIENCE_MILLIS = 1500;
+    /** If the inputs keep changing, a plan is made after this time anyway. */
+    public static final int MAX_DEBOUNCE_MILLIS = 1500;
 
-    /** A plan that did not come into force is proposed again after this. */
-    static final int AGAIN_MILLIS = 1000;
+    /** A plan that did not become active is proposed again after this time. */
+    static final int RETRY_MILLIS = 1000;
 
-    /** A worker that is away is forgotten after this in a pool that is less than half full. */
+    /** How long an offline worker stays registered in a pool that is less than half full. */
     static final long FORGET_AFTER_MILLIS = 24 * 60 * 60 * 1000L;
 
-    /** Workers forgotten at one look. */
-    private static final int MOST_FORGOTTEN = 8;
+    private static final int MAX_FORGOTTEN_PER_TICK = 8;
 
-    /** However full the pool is, one that is away for a moment is not forgotten. */
-    static final long FORGET_AT_SOONEST_MILLIS = 60_000;
+    /** The minimum time an offline worker stays registered, however full the pool is. */
+    static final long MIN_FORGET_AFTER_MILLIS = 60_000;
 
     private static final long NONE = -1;
 
-    private final ReportHistory recent = new ReportHistory();
-    private final PlanInputBuilder views = new PlanInputBuilder();
+    private final ReportHistory history = new ReportHistory();
+    private final PlanInputBuilder viewBuilder = new PlanInputBuilder();
     private @Nullable PlanInput lastSeen;
     private @Nullable PlanInput lastPlanned;
     private @Nullable Plan plan;
-    private SortedMap<String, String> lost = new TreeMap<>();
+    private SortedMap<String, String> unavailableReasons = new TreeMap<>();
 
-    /** The generation that the plan was found to say as well. */
-    private long agreedGeneration = NONE;
+    /** The placement generation that is known to equal the plan. */
+    private long matchingGeneration = NONE;
 
     private long plansMade;
     private final SortedMap<String, Long> goneSinceMillis = new TreeMap<>();
@@ -62,43 +62,46 @@ public final class PlacementController {
     private long proposedAtMillis;
     private boolean proposed;
 
-    /** What to propose to the log now, in this order; most often nothing. */
-    public List<Command> decide(PlacementSnapshot sight) {
-        List<WorkerPresence> workers = List.copyOf(sight.presence().values());
-        recent.observe(sight, workers);
-        observeGone(sight, workers);
-        PlanInput view = views.of(sight, workers, recent);
+    /** Returns the commands to propose now, in order; usually none. */
+    public List<Command> decide(PlacementSnapshot snapshot) {
+        List<WorkerPresence> workers = List.copyOf(snapshot.presence().values());
+        history.observe(snapshot, workers);
+        observeGone(snapshot, workers);
+        PlanInput view = viewBuilder.build(snapshot, workers, history);
         List<Command> proposals = new ArrayList<>();
-        if (settled(view, sight.nowMillis())) {
-            Plan due = planned(view);
-            if (sight.leads()) {
-                adopt(sight, due, proposals);
+        if (isSettled(view, snapshot.nowMillis())) {
+            Plan target = planFor(view);
+            if (snapshot.isLeader()) {
+                proposeIfChanged(snapshot, target, proposals);
             }
         }
-        if (sight.leads()) {
-            forget(sight, proposals);
+        if (snapshot.isLeader()) {
+            forgetOfflineWorkers(snapshot, proposals);
         }
         return proposals;
     }
 
-    /** Why models cannot be placed whole, a sentence by model id, as of the last plan. */
+    /** Returns why models cannot be fully placed, by model id, as of the last plan. */
     public SortedMap<String, String> shortfalls() {
         return plan == null ? Collections.emptySortedMap() : plan.shortfalls();
     }
 
-    /** The same, and why those wait whose bytes nobody has, though workers are to fetch them. */
+    /**
+     * Returns the shortfalls, plus reasons for models that are assigned but whose weights are
+     * unavailable.
+     */
     public SortedMap<String, String> reasons() {
-        SortedMap<String, String> reasons = new TreeMap<>(lost);
+        SortedMap<String, String> reasons = new TreeMap<>(unavailableReasons);
         reasons.putAll(shortfalls());
         return reasons;
     }
 
-    /** Plans made since it began. */
+    /** Returns the number of plans made so far. */
     public long plansMade() {
         return plansMade;
     }
 
-    private boolean settled(PlanInput view, long now) {
+    private boolean isSettled(PlanInput view, long now) {
         if (!view.equals(lastSeen)) {
             if (lastSeen == null || lastSeen.equals(lastPlanned)) {
                 unsettledSinceMillis = now;
@@ -106,84 +109,86 @@ public final class PlacementController {
             changedAtMillis = now;
             lastSeen = view;
         }
-        return now - changedAtMillis >= QUIET_MILLIS
-                || now - unsettledSinceMillis >= PATIENCE_MILLIS;
+        return now - changedAtMillis >= DEBOUNCE_MILLIS
+                || now - unsettledSinceMillis >= MAX_DEBOUNCE_MILLIS;
     }
 
-    private Plan planned(PlanInput view) {
-        Plan due = plan;
-        if (due == null || !view.equals(lastPlanned)) {
-            due = Planner.plan(view);
-            plan = due;
-            lost = ShortfallMessages.ofLost(view);
+    private Plan planFor(PlanInput view) {
+        Plan target = plan;
+        if (target == null || !view.equals(lastPlanned)) {
+            target = Planner.plan(view);
+            plan = target;
+            unavailableReasons = ShortfallMessages.explainUnavailable(view);
             plansMade++;
-            agreedGeneration = NONE;
+            matchingGeneration = NONE;
             lastPlanned = view;
             proposed = false;
         }
-        return due;
+        return target;
     }
 
-    private void adopt(PlacementSnapshot sight, Plan due, List<Command> proposals) {
-        Placement current = sight.state().placement();
-        boolean waits = proposed && sight.nowMillis() - proposedAtMillis < AGAIN_MILLIS;
-        if (waits || inForce(due, current)) {
+    private void proposeIfChanged(
+            PlacementSnapshot snapshot, Plan target, List<Command> proposals) {
+        Placement current = snapshot.state().placement();
+        boolean retryPending = proposed && snapshot.nowMillis() - proposedAtMillis < RETRY_MILLIS;
+        if (retryPending || isActive(target, current)) {
             return;
         }
         long parent = current.generation();
         proposals.add(
                 new AdoptPlacement(
-                        new Placement(parent + 1, parent, new TreeMap<>(due.assignments()))));
+                        new Placement(parent + 1, parent, new TreeMap<>(target.assignments()))));
         proposed = true;
-        proposedAtMillis = sight.nowMillis();
+        proposedAtMillis = snapshot.nowMillis();
     }
 
-    /** Whether the plan is the placement; looked at once for each pair. */
-    private boolean inForce(Plan due, Placement current) {
+    /** True if the plan equals the current placement. A match is cached per plan and generation. */
+    private boolean isActive(Plan target, Placement current) {
         long generation = current.generation();
-        if (agreedGeneration != generation && due.assignments().equals(current.assignments())) {
-            agreedGeneration = generation;
+        if (matchingGeneration != generation
+                && target.assignments().equals(current.assignments())) {
+            matchingGeneration = generation;
         }
-        return agreedGeneration == generation;
+        return matchingGeneration == generation;
     }
 
-    private void observeGone(PlacementSnapshot sight, List<WorkerPresence> workers) {
+    private void observeGone(PlacementSnapshot snapshot, List<WorkerPresence> workers) {
         goneSinceMillis
                 .keySet()
                 .removeIf(id -> {
-                    WorkerPresence worker = sight.presence().get(id);
-                    return worker == null || worker.standing() != State.GONE;
+                    WorkerPresence worker = snapshot.presence().get(id);
+                    return worker == null || worker.state() != State.GONE;
                 });
         for (WorkerPresence worker : workers) {
-            if (worker.standing() == State.GONE) {
-                goneSinceMillis.putIfAbsent(worker.workerId(), sight.nowMillis());
+            if (worker.state() == State.GONE) {
+                goneSinceMillis.putIfAbsent(worker.workerId(), snapshot.nowMillis());
             }
         }
     }
 
     /**
-     * Of those away for long enough, the ones that are away longest. A pool that is full lets
-     * nobody in, so this must keep pace with those who go, also where it never is quiet.
+     * Unregisters the workers that have been offline longest, once their delay has passed. A full
+     * pool admits no workers, so this must keep up with departures even if the pool never settles.
      */
-    private void forget(PlacementSnapshot sight, List<Command> proposals) {
-        long after = forgetAfterMillis(sight.state().workers().size());
+    private void forgetOfflineWorkers(PlacementSnapshot snapshot, List<Command> proposals) {
+        long delayMillis = forgetAfterMillis(snapshot.state().workers().size());
         goneSinceMillis.entrySet().stream()
-                .filter(gone -> sight.nowMillis() - gone.getValue() >= after)
-                .filter(gone -> sight.state().workers().containsKey(gone.getKey()))
-                .filter(gone -> sight.state().placement().of(gone.getKey()).isEmpty())
+                .filter(gone -> snapshot.nowMillis() - gone.getValue() >= delayMillis)
+                .filter(gone -> snapshot.state().workers().containsKey(gone.getKey()))
+                .filter(gone -> snapshot.state().placement().of(gone.getKey()).isEmpty())
                 .sorted(Map.Entry.comparingByValue())
-                .limit(MOST_FORGOTTEN)
+                .limit(MAX_FORGOTTEN_PER_TICK)
                 .forEach(gone -> proposals.add(new ForgetWorker(gone.getKey())));
     }
 
     /**
-     * The less room there is for newcomers, the sooner those who are away are forgotten: a pool in
-     * which many come and go must not fill with those who went.
+     * Returns the delay before an offline worker is unregistered. It shrinks as the pool fills, so
+     * that a pool with high churn does not fill up with departed workers.
      */
-    static long forgetAfterMillis(int known) {
-        double room = 2.0 * (Transition.MAX_WORKERS - known) / Transition.MAX_WORKERS;
-        double part = Math.clamp(room, 0, 1);
-        long millis = (long) (FORGET_AFTER_MILLIS * part * part * part);
-        return Math.max(FORGET_AT_SOONEST_MILLIS, millis);
+    static long forgetAfterMillis(int workerCount) {
+        double headroom = 2.0 * (Transition.MAX_WORKERS - workerCount) / Transition.MAX_WORKERS;
+        double fraction = Math.clamp(headroom, 0, 1);
+        long millis = (long) (FORGET_AFTER_MILLIS * fraction * fraction * fraction);
+        return Math.max(MIN_FORGET_AFTER_MILLIS, millis);
     }
 }

@@ -21,69 +21,79 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Shows the pool to {@link PlacementController} and proposes what it says. One thread owns it. */
+/**
+ * Periodically passes a pool snapshot to {@link PlacementController} and proposes the commands it
+ * returns. Confined to one thread.
+ */
 public final class PlacementLoop implements AutoCloseable {
-    private static final int LOOK_MILLIS = 100;
+    private static final int TICK_MILLIS = 100;
     private static final Logger LOG = LoggerFactory.getLogger(PlacementLoop.class);
 
     private final ReplicatedLog log;
-    private final Liveness attendance;
+    private final Liveness liveness;
     private final SourceMonitor sources;
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService scheduler;
 
-    private final PlacementController decision = new PlacementController();
-    private boolean led;
+    private final PlacementController controller = new PlacementController();
+    private boolean wasLeader;
     private volatile boolean frozen;
-    private SortedSet<String> here = new TreeSet<>();
+    private SortedSet<String> liveWorkers = new TreeSet<>();
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
     private volatile SortedMap<String, String> reasons = new TreeMap<>();
 
-    public PlacementLoop(ReplicatedLog log, Liveness attendance, SourceMonitor sources, Time time) {
+    public PlacementLoop(ReplicatedLog log, Liveness liveness, SourceMonitor sources, Time time) {
         this.log = log;
-        this.attendance = attendance;
+        this.liveness = liveness;
         this.sources = sources;
-        this.thread = time.newScheduler("sahkar-placement");
+        this.scheduler = time.newScheduler("sahkar-placement");
     }
 
-    /** Begins to look. */
+    /** Starts the loop and the source monitor. */
     public void start() {
         sources.start();
         var _ =
-                thread.scheduleWithFixedDelay(
-                        this::look, LOOK_MILLIS, LOOK_MILLIS, TimeUnit.MILLISECONDS);
+                scheduler.scheduleWithFixedDelay(
+                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
-    /** Proposes nothing from now on; it still plans, to say what is missing. */
+    /** Stops proposing. Planning continues, so that shortfalls are still reported. */
     public void freeze() {
         frozen = true;
     }
 
-    /** Why a model cannot be placed whole, as of the last plan; empty if it can. */
+    /** Returns why a model cannot be fully placed, as of the last plan; empty if it can. */
     public String shortfall(String modelId) {
         return shortfalls.getOrDefault(modelId, "");
     }
 
-    /** What keeps a model from being served that only people can mend; empty if nothing does. */
+    /**
+     * Returns the problem that keeps a model from being served and needs human action; empty if
+     * none.
+     */
     public String reason(String modelId) {
         return reasons.getOrDefault(modelId, "");
     }
 
-    private void look() {
+    private void tick() {
         try {
-            boolean leads = log.leads() && !frozen;
-            if (leads && !led) {
-                attendance.leases().awaitAnew(attendance.clockMillis());
+            boolean isLeader = log.isLeader() && !frozen;
+            if (isLeader && !wasLeader) {
+                liveness.leases().restartAwaitPeriod(liveness.clockMillis());
             }
-            led = leads;
+            wasLeader = isLeader;
             PoolState state = log.state();
-            SortedMap<String, WorkerPresence> presence = attendance.now();
-            watchForLosses(presence);
-            PlacementSnapshot sight =
+            SortedMap<String, WorkerPresence> presence = liveness.snapshot();
+            pollSourcesOnWorkerLoss(presence);
+            PlacementSnapshot snapshot =
                     new PlacementSnapshot(
-                            state, presence, sources.unsourced(), leads, attendance.clockMillis());
-            var proposals = decision.decide(sight);
-            shortfalls = decision.shortfalls();
-            reasons = decision.reasons();
+                            state,
+                            presence,
+                            sources.modelsWithoutSource(),
+                            isLeader,
+                            liveness.clockMillis());
+            var proposals = controller.decide(snapshot);
+            shortfalls = controller.shortfalls();
+            reasons = controller.reasons();
             proposals.forEach(this::propose);
         } catch (LogUnavailableException e) {
             LOG.warn(
@@ -93,18 +103,21 @@ public final class PlacementLoop implements AutoCloseable {
         }
     }
 
-    /** A plan that makes a loss good must not count on a publisher that has ended meanwhile. */
-    private void watchForLosses(SortedMap<String, WorkerPresence> presence) {
-        SortedSet<String> now = new TreeSet<>();
+    /**
+     * Rechecks the sources when a worker is lost, so that the recovery plan does not rely on a
+     * publisher that has exited.
+     */
+    private void pollSourcesOnWorkerLoss(SortedMap<String, WorkerPresence> presence) {
+        SortedSet<String> current = new TreeSet<>();
         presence.forEach((id, worker) -> {
-            if (worker.standing() == State.HERE) {
-                now.add(id);
+            if (worker.state() == State.CONNECTED) {
+                current.add(id);
             }
         });
-        if (!now.containsAll(here)) {
-            sources.lookSoon();
+        if (!current.containsAll(liveWorkers)) {
+            sources.pollNow();
         }
-        here = now;
+        liveWorkers = current;
     }
 
     private void propose(Command command) {
@@ -119,7 +132,7 @@ public final class PlacementLoop implements AutoCloseable {
 
     @Override
     public void close() {
-        thread.shutdownNow();
+        scheduler.shutdownNow();
         sources.close();
     }
 }

@@ -11,158 +11,168 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
-/** Takes over the placement in force, as far as its workers are here and can still hold it. */
+/**
+ * Seeds a plan with the active placement, for the workers that are present and can still hold their
+ * shards.
+ */
 final class PlacementSeeder {
-    private final PlanInput view;
+    private final PlanInput input;
     private final WorkerRoster roster;
     private final Map<String, ModelAllocation> models;
 
     /**
-     * @param models by id, in the order of their ids
+     * Creates a seeder for one plan.
+     *
+     * @param models by id, sorted by id
      */
-    PlacementSeeder(PlanInput view, WorkerRoster roster, Map<String, ModelAllocation> models) {
-        this.view = view;
+    PlacementSeeder(PlanInput input, WorkerRoster roster, Map<String, ModelAllocation> models) {
+        this.input = input;
         this.roster = roster;
         this.models = models;
     }
 
-    /** Gives everybody what they have. */
-    void keep() {
-        hear(view, models);
+    /** Assigns every worker the shards it already has. */
+    void seed() {
+        markAvailability(input, models);
         SortedMapCursor<List<AssignedShard>> current =
-                new SortedMapCursor<>(view.current().assignments());
-        for (WorkerAllocation load : roster.all()) {
-            List<AssignedShard> had = current.of(load.id());
-            if (had != null) {
-                keep(load, had, true);
-                keep(load, had, false);
+                new SortedMapCursor<>(input.current().assignments());
+        for (WorkerAllocation worker : roster.all()) {
+            List<AssignedShard> assigned = current.seek(worker.id());
+            if (assigned != null) {
+                seed(worker, assigned, true);
+                seed(worker, assigned, false);
             }
         }
-        roster.leaving().forEach(this::leaves);
-        models.values().forEach(ModelAllocation::stands);
-        models.values().forEach(this::oneEach);
-        models.values().forEach(PlacementSeeder::withoutSmaller);
+        roster.leaving().forEach(this::seedLeaving);
+        models.values().forEach(ModelAllocation::markInitial);
+        models.values().forEach(this::keepOneShardPerWorker);
+        models.values().forEach(PlacementSeeder::dropSmallerCaches);
     }
 
-    /** Tells the models what workers serve of them, and what lies on their disks. */
-    static void hear(PlanInput view, Map<String, ModelAllocation> models) {
-        view.workers().forEach(worker -> hear(worker, models));
-        view.leaving().forEach(worker -> hear(worker, models));
+    /** Records in each model which layers workers serve or have on disk. */
+    static void markAvailability(PlanInput input, Map<String, ModelAllocation> models) {
+        input.workers().forEach(worker -> markAvailability(worker, models));
+        input.leaving().forEach(worker -> markAvailability(worker, models));
     }
 
-    private static void hear(PlanWorker worker, Map<String, ModelAllocation> models) {
+    private static void markAvailability(PlanWorker worker, Map<String, ModelAllocation> models) {
         for (AssignedShard served : worker.serving()) {
             ModelAllocation model = models.get(served.modelId());
             if (model != null) {
-                model.servedSomewhere(served.span());
+                model.markServed(served.span());
             }
         }
-        for (HeldShard held : worker.held()) {
+        for (HeldShard held : worker.onDisk()) {
             ModelAllocation model = models.get(held.modelId());
             if (model != null) {
-                model.heldSomewhere(held.span());
-            }
-        }
-    }
-
-    /** What one that leaves was told to give up it does not take back. */
-    private void leaves(WorkerAllocation load) {
-        for (AssignedShard shard : view.current().of(load.id())) {
-            ModelAllocation model = models.get(shard.modelId());
-            if (model != null && load.serves(shard.modelId(), shard.span())) {
-                model.leaves(new PlannedShard(load, model, shard.span(), shard.kvCells()));
+                model.markStored(held.span());
             }
         }
     }
 
     /**
-     * What a worker serves it can load, whatever failed there before. One that is away has what it
-     * had; what it lends on graphics cards it says only when it is back.
+     * Records what a leaving worker still serves. Shards it was already told to drop are not
+     * restored.
      */
-    private void keep(WorkerAllocation load, List<AssignedShard> had, boolean serving) {
-        for (AssignedShard shard : had) {
+    private void seedLeaving(WorkerAllocation worker) {
+        for (AssignedShard shard : input.current().of(worker.id())) {
             ModelAllocation model = models.get(shard.modelId());
-            boolean counts = model != null && load.serves(shard.modelId(), shard.span()) == serving;
+            if (model != null && worker.serves(shard.modelId(), shard.span())) {
+                model.addLeaving(new PlannedShard(worker, model, shard.span(), shard.kvCells()));
+            }
+        }
+    }
+
+    /**
+     * Restores a worker's serving or not yet serving shards. A serving shard is kept despite
+     * earlier failures. A disconnected worker keeps its shards without a memory check, because its
+     * GPU memory is unknown until it reports again.
+     */
+    private void seed(WorkerAllocation worker, List<AssignedShard> assigned, boolean serving) {
+        for (AssignedShard shard : assigned) {
+            ModelAllocation model = models.get(shard.modelId());
+            boolean matchesPass =
+                    model != null && worker.serves(shard.modelId(), shard.span()) == serving;
             if (model != null
-                    && counts
-                    && model.model().cuts().allow(shard.span())
-                    && (serving || load.takes(model, shard.span()))
-                    && (!load.heard()
-                            || model.costs().bytes(shard.span(), shard.kvCells())
-                                    <= load.freeBytes())) {
-                model.give(load, shard.span(), shard.kvCells());
+                    && matchesPass
+                    && model.spec().cuts().allow(shard.span())
+                    && (serving || worker.accepts(model, shard.span()))
+                    && (!worker.isReporting()
+                            || model.costs().memoryBytes(shard.span(), shard.kvCells())
+                                    <= worker.freeBytes())) {
+                model.assign(worker, shard.span(), shard.kvCells());
             }
         }
     }
 
     /**
-     * In the middle of a change a worker has two spans of a model, the old and the new. The better
-     * cut is the one that the change leads to; it was found better before, and is again. Of a part
-     * and a spare beside it, either may be the better one to count on; the other is given again if
-     * it is needed.
+     * Reduces each worker to one shard of the model. During a handover a worker has two, the old
+     * and the new; the new split scored better before and does so again. Of a regular shard and a
+     * standby, either may be better; the other is assigned again later if needed.
      */
-    private void oneEach(ModelAllocation model) {
-        SortedMap<Integer, List<PlannedShard>> several = new TreeMap<>();
+    private void keepOneShardPerWorker(ModelAllocation model) {
+        SortedMap<Integer, List<PlannedShard>> multiShard = new TreeMap<>();
         for (PlannedShard shard : model.shards()) {
-            if (shard.load().shards().size() == 1) {
+            if (shard.worker().shards().size() == 1) {
                 continue;
             }
-            several.computeIfAbsent(shard.load().index(), _ -> new ArrayList<>()).add(shard);
+            multiShard.computeIfAbsent(shard.worker().index(), _ -> new ArrayList<>()).add(shard);
         }
-        several.values().removeIf(shards -> shards.size() == 1);
-        if (several.isEmpty()) {
+        multiShard.values().removeIf(shards -> shards.size() == 1);
+        if (multiShard.isEmpty()) {
             return;
         }
-        List<List<Span>> chains = Chains.all(model.blocks(), model.spans());
+        List<List<Span>> chains = Chains.all(model.blockCount(), model.spans());
         List<PlannedShard> best = List.of();
-        double bestWorth = -1;
+        double bestScore = -1;
         for (List<Span> chain : chains.isEmpty() ? List.of(List.<Span>of()) : chains) {
             List<PlannedShard> dropped = new ArrayList<>();
-            for (List<PlannedShard> shards : several.values()) {
-                PlannedShard kept = kept(shards, chain);
+            for (List<PlannedShard> shards : multiShard.values()) {
+                PlannedShard kept = shardToKeep(shards, chain);
                 shards.stream().filter(shard -> shard != kept).forEach(dropped::add);
             }
-            dropped.forEach(model::take);
-            double worth = worth(model);
-            if (worth > bestWorth) {
+            dropped.forEach(model::remove);
+            double score = score(model);
+            if (score > bestScore) {
                 best = List.copyOf(dropped);
-                bestWorth = worth;
+                bestScore = score;
             }
-            dropped.forEach(model::put);
+            dropped.forEach(model::add);
         }
-        best.forEach(model::take);
-        several.values().forEach(shards -> exchange(model, shards));
+        best.forEach(model::remove);
+        multiShard.values().forEach(shards -> preferBetterShard(model, shards));
     }
 
     /**
-     * Copies that have room for fewer positions than a chain of others are given again at the end.
+     * Drops replicas whose KV cache is smaller than the best chain's; they are added back at the
+     * end of planning.
      */
-    private static void withoutSmaller(ModelAllocation model) {
+    private static void dropSmallerCaches(ModelAllocation model) {
         int cells = model.kvCells();
-        if (model.covered()) {
+        if (model.isCovered()) {
             for (PlannedShard shard : List.copyOf(model.shards())) {
                 if (shard.kvCells() < cells) {
-                    model.take(shard);
+                    model.remove(shard);
                 }
             }
         }
     }
 
-    /** Counts on another of a worker's shards, if more passes then. */
-    private static void exchange(ModelAllocation model, List<PlannedShard> shards) {
+    /** Switches to another of a worker's shards if that improves the score. */
+    private static void preferBetterShard(ModelAllocation model, List<PlannedShard> shards) {
         for (PlannedShard other : shards) {
-            double worth = worth(model);
+            double score = score(model);
             List<PlannedShard> kept = shards.stream().filter(model.shards()::contains).toList();
-            kept.forEach(model::take);
-            model.put(other);
-            if (worth(model) <= worth) {
-                model.take(other);
-                kept.forEach(model::put);
+            kept.forEach(model::remove);
+            model.add(other);
+            if (score(model) <= score) {
+                model.remove(other);
+                kept.forEach(model::add);
             }
         }
     }
 
-    private static PlannedShard kept(List<PlannedShard> shards, List<Span> chain) {
+    private static PlannedShard shardToKeep(List<PlannedShard> shards, List<Span> chain) {
         PlannedShard kept = null;
         for (PlannedShard shard : shards) {
             boolean better = kept == null || shard.kvCells() > kept.kvCells();
@@ -174,36 +184,37 @@ final class PlacementSeeder {
     }
 
     /**
-     * More where more stages that are asked for are there, then where more passes and longer
-     * sessions have room; without a chain less than with any, and the less the more is missing.
+     * Scores a model's shards: having the requested number of stages counts most, then throughput
+     * and KV cache size. An uncovered model scores below any covered one, and lower the more layers
+     * are missing.
      */
-    private static double worth(ModelAllocation model) {
+    private static double score(ModelAllocation model) {
         int stages = model.stages();
         if (stages == 0) {
             int missing = 0;
-            for (Span gap : Coverage.missing(model.blocks(), List.copyOf(model.spans()))) {
+            for (Span gap : Coverage.missing(model.blockCount(), List.copyOf(model.spans()))) {
                 missing += gap.length();
             }
-            return 1 - (double) missing / model.blocks();
+            return 1 - (double) missing / model.blockCount();
         }
-        boolean asked = stages >= Math.max(1, model.model().minStages());
-        return (asked ? 1e12 : 1) * (1 + passes(model)) * model.kvCells();
+        boolean enoughStages = stages >= Math.max(1, model.spec().minStages());
+        return (enoughStages ? 1e12 : 1) * (1 + throughput(model)) * model.kvCells();
     }
 
-    private static double passes(ModelAllocation model) {
-        List<Integer> places = new ArrayList<>();
+    private static double throughput(ModelAllocation model) {
+        List<Integer> splitPoints = new ArrayList<>();
         TreeSet<Integer> cuts = new TreeSet<>();
         for (Span span : model.spans()) {
             cuts.add(span.first());
             cuts.add(span.end());
         }
-        places.addAll(cuts);
-        double[][] rates = new double[places.size()][places.size()];
+        splitPoints.addAll(cuts);
+        double[][] rates = new double[splitPoints.size()][splitPoints.size()];
         for (PlannedShard shard : model.shards()) {
-            int first = places.indexOf(shard.span().first());
-            int end = places.indexOf(shard.span().end());
-            rates[first][end] += 1e9 / shard.nanos();
+            int first = splitPoints.indexOf(shard.span().first());
+            int end = splitPoints.indexOf(shard.span().end());
+            rates[first][end] += 1e9 / shard.tokenNanos();
         }
-        return MaxFlow.most(rates);
+        return MaxFlow.compute(rates);
     }
 }

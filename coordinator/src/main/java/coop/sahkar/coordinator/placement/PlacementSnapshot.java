@@ -6,18 +6,18 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 
 /**
- * What a coordinator knows at one moment, as far as placement depends on it.
+ * Everything that placement depends on, as a coordinator sees it at one instant.
  *
  * @param state the replicated state
- * @param presence how every worker fares, by id
- * @param unsourced models, by id, whose published sources do not answer: their bytes can be had
- *     from workers alone
- * @param leads whether this coordinator may propose
- * @param nowMillis its monotonic clock, the one that presence goes by
+ * @param presence the status of every worker, by id
+ * @param modelsWithoutSource the ids of models whose published sources are down, so that only
+ *     workers have their weights
+ * @param isLeader whether this coordinator may propose
+ * @param nowMillis the monotonic time, on the same clock as {@code presence}
  */
 public record PlacementSnapshot(
         PoolState state,
         SortedMap<String, WorkerPresence> presence,
-        SortedSet<String> unsourced,
-        boolean leads,
+        SortedSet<String> modelsWithoutSource,
+        boolean isLeader,
         long nowMillis) {}

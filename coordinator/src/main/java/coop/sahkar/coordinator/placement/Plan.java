@@ -7,10 +7,10 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * What the planner came to.
+ * The planner's result.
  *
  * @param assignments the shards of each worker that has any, by worker id
- * @param shortfalls a sentence for each model that cannot be placed whole, by model id
+ * @param shortfalls an explanation for each model that cannot be fully placed, by model id
  */
 public record Plan(
         SortedMap<String, List<AssignedShard>> assignments, SortedMap<String, String> shortfalls) {

@@ -6,15 +6,15 @@ import java.util.List;
 import java.util.SortedMap;
 
 /**
- * Everything a plan depends on.
+ * All inputs of the planner.
  *
- * @param workers those that are here, by id
- * @param leaving those that are about to leave: they are given nothing, and what they serve stays
- *     there only until others serve it
- * @param models in the order in which they have a claim on memory
- * @param current the placement in force
- * @param kvPositions positions every shard's KV cache should hold
- * @param minKvPositions fewest positions worth placing a model for
+ * @param workers the live workers, sorted by id
+ * @param leaving workers that are shutting down: they get no new shards and keep theirs only until
+ *     others serve them
+ * @param models in order of priority for memory
+ * @param current the active placement
+ * @param kvPositions the target KV cache size of every shard
+ * @param minKvPositions the smallest KV cache with which a model is still placed
  */
 public record PlanInput(
         List<PlanWorker> workers,
@@ -29,7 +29,7 @@ public record PlanInput(
         models = List.copyOf(models);
     }
 
-    /** A pool that nobody is about to leave. */
+    /** Creates an input with no leaving workers. */
     public PlanInput(
             List<PlanWorker> workers,
             List<PlanModel> models,
@@ -39,18 +39,18 @@ public record PlanInput(
         this(workers, List.of(), models, current, kvPositions, minKvPositions);
     }
 
-    /** Whether a worker may be several stages of any route, as far as is known. */
-    boolean severalStages() {
-        return workers.stream().filter(PlanWorker::heard).allMatch(PlanWorker::severalStages);
+    /** True if all reporting workers can serve several stages of one route. */
+    boolean supportsMultiStage() {
+        return workers.stream().filter(PlanWorker::reporting).allMatch(PlanWorker::multiStage);
     }
 
-    /** Whether all workers have said what they can. */
-    boolean allHeard() {
-        return workers.stream().allMatch(PlanWorker::heard);
+    /** True if all workers have reported their state. */
+    boolean allReporting() {
+        return workers.stream().allMatch(PlanWorker::reporting);
     }
 
-    /** The same pool once it has done what was planned for it. */
-    PlanInput after(Plan plan) {
+    /** Returns the input as it will be once the plan is carried out. */
+    PlanInput afterApplying(Plan plan) {
         SortedMap<String, List<AssignedShard>> planned = plan.assignments();
         List<PlanWorker> serving =
                 workers.stream()
@@ -60,20 +60,19 @@ public record PlanInput(
         return new PlanInput(serving, leaving, models, placement, kvPositions, minKvPositions);
     }
 
-    /** Whether draft models want memory beside heads. */
-    boolean drafts() {
+    /** True if any model reserves memory for a draft model. */
+    boolean hasDrafts() {
         return models.stream().anyMatch(model -> model.draftBytes() > 0);
     }
 
-    /** The same, without draft models. */
     PlanInput withoutDrafts() {
-        List<PlanModel> alone = models.stream().map(PlanModel::alone).toList();
-        return new PlanInput(workers, leaving, alone, current, kvPositions, minKvPositions);
+        List<PlanModel> plainModels = models.stream().map(PlanModel::withoutDraft).toList();
+        return new PlanInput(workers, leaving, plainModels, current, kvPositions, minKvPositions);
     }
 
-    /** The same, with no worker's failures held against it. */
-    PlanInput forgiving() {
-        List<PlanWorker> forgiven = workers.stream().map(PlanWorker::forgiven).toList();
-        return new PlanInput(forgiven, leaving, models, current, kvPositions, minKvPositions);
+    /** Returns a copy without the workers' recent failures. */
+    PlanInput ignoringFailures() {
+        List<PlanWorker> cleared = workers.stream().map(PlanWorker::withoutFailures).toList();
+        return new PlanInput(cleared, leaving, models, current, kvPositions, minKvPositions);
     }
 }

@@ -17,78 +17,81 @@ import java.util.Map;
 import java.util.SortedMap;
 
 /**
- * Makes the planner's view of the pool. What was made of a worker of which nothing has changed is
- * used again, so that looking at a large pool costs little, and telling whether it has changed
- * less.
+ * Builds the planner's input from a pool snapshot. Reuses the entries of unchanged workers, which
+ * makes polling a large pool and detecting changes cheap.
  */
 final class PlanInputBuilder {
     /**
-     * Positions for which a draft model is given room: those of a few conversations. Where there is
-     * more room it takes more, where there is less it does with less.
+     * The KV positions reserved for a draft model: enough for a few conversations. The worker uses
+     * more or fewer, depending on its free memory.
      */
     private static final int DRAFT_POSITIONS = 4096;
 
-    private Map<String, CacheEntry> made = Map.of();
+    private Map<String, CacheEntry> cache = Map.of();
 
-    /** What was made of a worker, and of what. */
+    /** A cached {@link PlanWorker} and the inputs it was built from. */
     private record CacheEntry(
             WorkerRecord record,
             List<ShardStatus> shards,
-            boolean reports,
-            boolean severalStages,
-            List<HeldShard> held,
+            boolean reporting,
+            boolean multiStage,
+            List<HeldShard> onDisk,
             List<AssignedShard> placed,
             List<AssignedShard> failed,
             PlanWorker worker) {
 
-        /** Whether it was made of the very same; what is only equal is made again. */
+        /**
+         * True if the inputs are unchanged. Most are compared by identity; equal copies cause a
+         * rebuild.
+         */
         @SuppressWarnings("ReferenceEquality")
-        boolean of(
+        boolean matches(
                 WorkerRecord otherRecord,
                 WorkerPresence presence,
                 List<AssignedShard> otherPlaced,
                 List<AssignedShard> otherFailed) {
             return record == otherRecord
                     && shards == presence.shards()
-                    && reports == presence.reports()
-                    && severalStages == presence.severalStages()
-                    && held == presence.held()
+                    && reporting == presence.isReporting()
+                    && multiStage == presence.multiStage()
+                    && onDisk == presence.onDisk()
                     && worker.diskBytes() == presence.diskBytes()
-                    && worker.cards().equals(presence.cards())
+                    && worker.gpus().equals(presence.gpus())
                     && placed.equals(otherPlaced)
                     && failed.equals(otherFailed);
         }
     }
 
     /**
-     * The view at this moment.
+     * Builds the input for this snapshot.
      *
-     * @param presences how the workers fare, by id
+     * @param presences the status of each worker, sorted by id
      */
-    PlanInput of(PlacementSnapshot sight, List<WorkerPresence> presences, ReportHistory recent) {
-        PoolState state = sight.state();
-        SortedMap<String, List<AssignedShard>> failed = recent.failed();
+    PlanInput build(
+            PlacementSnapshot snapshot, List<WorkerPresence> presences, ReportHistory history) {
+        PoolState state = snapshot.state();
+        SortedMap<String, List<AssignedShard>> failed = history.failedShards();
         List<PlanWorker> workers = new ArrayList<>();
         List<PlanWorker> leaving = new ArrayList<>();
-        Map<String, CacheEntry> making = LinkedHashMap.newLinkedHashMap(state.workers().size());
+        Map<String, CacheEntry> nextCache = LinkedHashMap.newLinkedHashMap(state.workers().size());
         SortedMapCursor<WorkerRecord> records = new SortedMapCursor<>(state.workers());
         for (WorkerPresence presence : presences) {
-            WorkerRecord worker = records.of(presence.workerId());
-            boolean leaves = presence.standing() == State.LEAVING;
-            if (worker != null && (leaves || counts(state, presence))) {
-                List<AssignedShard> fault = failed.getOrDefault(worker.id(), List.of());
-                CacheEntry one = made(worker, state, presence, fault);
-                making.put(worker.id(), one);
-                (leaves ? leaving : workers).add(one.worker());
+            WorkerRecord worker = records.seek(presence.workerId());
+            boolean isLeaving = presence.state() == State.LEAVING;
+            if (worker != null && (isLeaving || isPlannable(state, presence))) {
+                List<AssignedShard> failedShards = failed.getOrDefault(worker.id(), List.of());
+                CacheEntry entry = entryFor(worker, state, presence, failedShards);
+                nextCache.put(worker.id(), entry);
+                (isLeaving ? leaving : workers).add(entry.worker());
             }
         }
-        made = making;
+        cache = nextCache;
         List<PlanModel> models =
                 state.models().values().stream()
                         .sorted(
                                 Comparator.comparingLong(ModelRecord::publishedAtMillis)
                                         .thenComparing(ModelRecord::id))
-                        .map(model -> model(model, sight, recent))
+                        .map(model -> toPlanModel(model, snapshot, history))
                         .toList();
         return new PlanInput(
                 workers,
@@ -99,18 +102,21 @@ final class PlanInputBuilder {
                 state.policy().minKvPositions());
     }
 
-    /** What one that may be back in a moment serves is taken to be what it should. */
-    private CacheEntry made(
+    /**
+     * Builds or reuses an entry. A briefly disconnected worker is assumed to serve its assigned
+     * shards.
+     */
+    private CacheEntry entryFor(
             WorkerRecord worker,
             PoolState state,
             WorkerPresence presence,
             List<AssignedShard> failed) {
-        boolean reports = presence.reports();
+        boolean reporting = presence.isReporting();
         List<AssignedShard> placed =
-                reports ? List.of() : state.placement().of(presence.workerId());
-        CacheEntry before = made.get(worker.id());
-        if (before != null && before.of(worker, presence, placed, failed)) {
-            return before;
+                reporting ? List.of() : state.placement().of(presence.workerId());
+        CacheEntry cached = cache.get(worker.id());
+        if (cached != null && cached.matches(worker, presence, placed, failed)) {
+            return cached;
         }
         PlanWorker fresh =
                 new PlanWorker(
@@ -118,46 +124,47 @@ final class PlanInputBuilder {
                         worker.memoryBytes(),
                         worker.decodeBytesPerSecond(),
                         worker.release(),
-                        reports ? serving(presence) : placed,
+                        reporting ? servingShards(presence) : placed,
                         failed,
-                        reports,
-                        presence.severalStages(),
-                        presence.held(),
+                        reporting,
+                        presence.multiStage(),
+                        presence.onDisk(),
                         presence.diskBytes(),
-                        presence.cards());
-        PlanWorker same = before != null && before.worker().equals(fresh) ? before.worker() : fresh;
+                        presence.gpus());
+        PlanWorker reused =
+                cached != null && cached.worker().equals(fresh) ? cached.worker() : fresh;
         return new CacheEntry(
                 worker,
                 presence.shards(),
-                reports,
-                presence.severalStages(),
-                presence.held(),
+                reporting,
+                presence.multiStage(),
+                presence.onDisk(),
                 placed,
                 failed,
-                same);
+                reused);
     }
 
-    /** One that is not here now but may be back in a moment counts for what it had. */
-    private static boolean counts(PoolState state, WorkerPresence presence) {
-        return presence.standing() == State.HERE
-                || (presence.keepsItsPlace()
+    /** True for a live worker, and for a briefly disconnected one that has assigned shards. */
+    private static boolean isPlannable(PoolState state, WorkerPresence presence) {
+        return presence.state() == State.CONNECTED
+                || (presence.keepsAssignment()
                         && !state.placement().of(presence.workerId()).isEmpty());
     }
 
-    private static List<AssignedShard> serving(WorkerPresence presence) {
+    private static List<AssignedShard> servingShards(WorkerPresence presence) {
         List<AssignedShard> serving = new ArrayList<>(1);
         for (ShardStatus shard : presence.shards()) {
             if (shard.serving()) {
                 serving.add(new AssignedShard(shard.modelId(), shard.span(), shard.kvCells()));
             }
         }
-        serving.sort(WorkerAllocation.SHARDS);
+        serving.sort(WorkerAllocation.SHARD_ORDER);
         return serving;
     }
 
-    private static PlanModel model(
-            ModelRecord model, PlacementSnapshot sight, ReportHistory recent) {
-        PoolState state = sight.state();
+    private static PlanModel toPlanModel(
+            ModelRecord model, PlacementSnapshot snapshot, ReportHistory history) {
+        PoolState state = snapshot.state();
         ModelRecord draft = state.models().get(model.draftModelId());
         int draftPositions = Math.min(DRAFT_POSITIONS, state.policy().kvPositions());
         return new PlanModel(
@@ -167,8 +174,8 @@ final class PlanInputBuilder {
                 model.manifest().cuts(),
                 model.manifest().oldestRelease(),
                 model.minStages(),
-                !sight.unsourced().contains(model.id()),
-                recent.demand(model.id()),
+                !snapshot.modelsWithoutSource().contains(model.id()),
+                history.demand(model.id()),
                 state.contextLength(model),
                 draft == null
                         ? 0

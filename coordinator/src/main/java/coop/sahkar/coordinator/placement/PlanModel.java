@@ -5,19 +5,19 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 
 /**
- * A model as the planner sees it.
+ * A model as input to the planner.
  *
  * @param id {@code name@digest}
- * @param name what people call it
- * @param footprint what its parts weigh
- * @param cuts where it may be cut
- * @param oldestRelease first llama.cpp that loads it
- * @param minStages cut it into at least this many spans; no more than it can be cut into
- * @param sourced whether a published source of its bytes answers; if none does, only what a worker
- *     serves can be had
- * @param demand tokens per second asked of it lately, roughly; at least 1
- * @param sessionPositions most positions that one session may ask for
- * @param draftBytes memory that a draft model wants beside each head; 0 without one
+ * @param name the display name
+ * @param footprint the sizes of its parts
+ * @param cuts where it may be split
+ * @param oldestRelease the oldest llama.cpp release that loads it
+ * @param minStages the minimum number of spans, capped at the number it can be split into
+ * @param hasSource whether a published source is reachable; if not, weights are available only from
+ *     workers
+ * @param demand approximate recent demand in tokens per second; at least 1
+ * @param sessionPositions the maximum positions of one session
+ * @param draftBytes the memory for a draft model at each head; 0 without one
  */
 public record PlanModel(
         String id,
@@ -26,19 +26,19 @@ public record PlanModel(
         Cuts cuts,
         LlamaRelease oldestRelease,
         int minStages,
-        boolean sourced,
+        boolean hasSource,
         long demand,
         int sessionPositions,
         long draftBytes) {
 
-    /** Of sessions that may be as long as a KV cache has room for. */
-    private static final int ANY_LENGTH = Integer.MAX_VALUE;
+    /** Session length is limited only by the KV cache size. */
+    private static final int UNLIMITED = Integer.MAX_VALUE;
 
     public PlanModel {
         minStages = Math.min(minStages, cuts.units());
     }
 
-    /** One without a draft model, whose sessions may be as long as a KV cache has room for. */
+    /** Creates a model without a draft model or a session length limit. */
     public PlanModel(
             String id,
             String name,
@@ -46,29 +46,28 @@ public record PlanModel(
             Cuts cuts,
             LlamaRelease oldestRelease,
             int minStages,
-            boolean sourced,
+            boolean hasSource,
             long demand) {
-        this(id, name, footprint, cuts, oldestRelease, minStages, sourced, demand, ANY_LENGTH, 0);
+        this(id, name, footprint, cuts, oldestRelease, minStages, hasSource, demand, UNLIMITED, 0);
     }
 
     /**
-     * Positions that its KV caches should hold, where memory allows: as many as policy wants for
-     * each part, doubled until the longest session has room.
+     * Returns the target KV cache size: the policy's size per shard, doubled until the longest
+     * session fits.
      */
-    int wantedPositions(int policyWants) {
-        int wanted = policyWants;
-        while (wanted < sessionPositions && sessionPositions < ANY_LENGTH) {
-            wanted *= 2;
+    int desiredPositions(int policyPositions) {
+        int positions = policyPositions;
+        while (positions < sessionPositions && sessionPositions < UNLIMITED) {
+            positions *= 2;
         }
-        return wanted;
+        return positions;
     }
 
-    /** The same, without a draft model. */
-    PlanModel alone() {
+    PlanModel withoutDraft() {
         return withDraft(0);
     }
 
-    /** The same, with a draft model that wants so much memory beside each head. */
+    /** Returns a copy that reserves this much memory for a draft model at each head. */
     PlanModel withDraft(long bytes) {
         return new PlanModel(
                 id,
@@ -77,7 +76,7 @@ public record PlanModel(
                 cuts,
                 oldestRelease,
                 minStages,
-                sourced,
+                hasSource,
                 demand,
                 sessionPositions,
                 bytes);

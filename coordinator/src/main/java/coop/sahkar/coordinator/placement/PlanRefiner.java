@@ -7,116 +7,120 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 
 /**
- * In a pool of a few workers every span counts: there a search improves on what the rules of thumb
- * gave. What stands changes only for a gain that is worth its fetching, and only where it can be
- * handed over without a break.
+ * Improves the heuristic plan by local search in small pools, where every span matters. Existing
+ * shards move only if the gain is worth the download and the handover needs no downtime.
  */
 final class PlanRefiner {
-    /** In larger pools the rules of thumb are as good, and the search would take too long. */
-    static final int MOST_WORKERS = 8;
+    /** In larger pools the heuristics are as good, and the search would take too long. */
+    static final int MAX_WORKERS = 8;
 
-    private static final int MOST_MODELS = 4;
+    private static final int MAX_MODELS = 4;
 
-    /** What stands changes for this: an eighth more throughput. */
-    private static final double WORTH_MOVING = 0.13;
+    /** The score gain required to move existing shards: about an eighth more throughput. */
+    private static final double MIN_GAIN_TO_MOVE = 0.13;
 
-    private static final double LEAST_GAIN = 0.01;
+    private static final double MIN_INITIAL_GAIN = 0.01;
 
-    /** What fetching all weights once counts against a change, as a gain in throughput lost. */
-    private static final double FETCH_PRICE = 0.07;
+    /** The penalty for downloading all weights once, as a fraction of throughput. */
+    private static final double FETCH_PENALTY = 0.07;
 
-    /** The same where nothing stands yet. */
-    private static final double FIRST_FETCH_PRICE = 0.05;
-
-    /** The same where a model depends on one worker: what helps against that must come soon. */
-    private static final double RESCUE_FETCH_PRICE = 1.0;
-
-    /** Layouts looked at where nothing stands yet. */
-    private static final int FIRST_LAYOUTS = 6000;
-
-    private static final int FIRST_PAIRS = 20_000;
+    /** The download penalty when nothing is placed yet. */
+    private static final double INITIAL_FETCH_PENALTY = 0.05;
 
     /**
-     * Layouts looked at to change what stands, in each round: the same in every round and every
-     * plan, so that a plan that found nothing more finds nothing when it is made again.
+     * The download penalty while a model has a single point of failure, which favors quick fixes.
      */
-    private static final int LAYOUTS = 1500;
+    private static final double URGENT_FETCH_PENALTY = 1.0;
 
-    private static final int PAIRS = 1500;
+    /** The number of layouts evaluated when nothing is placed yet. */
+    private static final int INITIAL_LAYOUT_BUDGET = 6000;
+
+    private static final int INITIAL_PAIR_BUDGET = 20_000;
+
+    /**
+     * The number of layouts evaluated per round to change an existing placement. It is the same in
+     * every round and plan, so that a converged plan stays converged when it is recomputed.
+     */
+    private static final int LAYOUT_BUDGET = 1500;
+
+    private static final int PAIR_BUDGET = 1500;
 
     private final List<ModelAllocation> models;
-    private final List<WorkerAllocation> loads;
+    private final List<WorkerAllocation> workers;
     private final int minKvCells;
     private final int kvPositions;
 
     PlanRefiner(
             List<ModelAllocation> models,
-            List<WorkerAllocation> loads,
+            List<WorkerAllocation> workers,
             int minKvCells,
             int kvPositions) {
         this.models = models;
-        this.loads = loads;
+        this.workers = workers;
         this.minKvCells = minKvCells;
         this.kvPositions = kvPositions;
     }
 
-    /** Whether a pool is small enough to be searched. */
-    static boolean few(List<ModelAllocation> models, List<WorkerAllocation> loads) {
-        return models.size() <= MOST_MODELS && loads.size() <= MOST_WORKERS;
+    /** True if the pool is small enough to search. */
+    static boolean isSmallPool(List<ModelAllocation> models, List<WorkerAllocation> workers) {
+        return models.size() <= MAX_MODELS && workers.size() <= MAX_WORKERS;
     }
 
     /**
-     * Whether anything was changed.
+     * Runs one round and returns true if anything changed.
      *
-     * @param first whether nothing was refined for this plan before
+     * @param firstRound whether this is the plan's first round
      */
-    boolean refine(boolean first) {
-        if (models.isEmpty() || !few(models, loads)) {
+    boolean refine(boolean firstRound) {
+        if (models.isEmpty() || !isSmallPool(models, workers)) {
             return false;
         }
-        boolean fresh = first && models.stream().allMatch(model -> model.before().isEmpty());
-        return (fresh && begin()) || change();
+        boolean unplaced =
+                firstRound && models.stream().allMatch(model -> model.initialShards().isEmpty());
+        return (unplaced && searchInitial()) || searchIncremental();
     }
 
-    /** Looks far, where nothing stands yet. */
-    private boolean begin() {
-        Layout start = layout(FIRST_FETCH_PRICE);
+    /** Searches with the larger budget, for a pool in which nothing is placed yet. */
+    private boolean searchInitial() {
+        Layout start = currentLayout(INITIAL_FETCH_PENALTY);
         double score = start.score();
-        if (start.bound() - score < LEAST_GAIN) {
+        if (start.upperBound() - score < MIN_INITIAL_GAIN) {
             return false;
         }
-        Layout found = new LayoutSearch(models, loads, FIRST_LAYOUTS, FIRST_PAIRS).from(start);
-        return found.score() - score >= LEAST_GAIN && apply(found);
+        Layout found =
+                new LayoutSearch(models, workers, INITIAL_LAYOUT_BUDGET, INITIAL_PAIR_BUDGET)
+                        .improve(start);
+        return found.score() - score >= MIN_INITIAL_GAIN && apply(found);
     }
 
-    private boolean change() {
-        Layout start = layout(FETCH_PRICE);
+    private boolean searchIncremental() {
+        Layout start = currentLayout(FETCH_PENALTY);
         double score = start.score();
-        if (start.bound() - score < WORTH_MOVING) {
+        if (start.upperBound() - score < MIN_GAIN_TO_MOVE) {
             return false;
         }
-        Layout found = better(start);
-        return found.score() - score >= WORTH_MOVING && apply(found);
+        Layout found = search(start);
+        return found.score() - score >= MIN_GAIN_TO_MOVE && apply(found);
     }
 
-    private Layout better(Layout start) {
-        double price = start.safe() ? FETCH_PRICE : RESCUE_FETCH_PRICE;
-        return new LayoutSearch(models, loads, LAYOUTS, PAIRS)
-                .from(start.priced(price))
-                .priced(FETCH_PRICE);
+    private Layout search(Layout start) {
+        double penalty = start.isRedundant() ? FETCH_PENALTY : URGENT_FETCH_PENALTY;
+        return new LayoutSearch(models, workers, LAYOUT_BUDGET, PAIR_BUDGET)
+                .improve(start.withFetchPenalty(penalty))
+                .withFetchPenalty(FETCH_PENALTY);
     }
 
-    private Layout layout(double fetchPrice) {
-        long[] memory = new long[loads.size()];
-        for (WorkerAllocation load : loads) {
-            memory[load.index()] = load.freeBytes();
+    private Layout currentLayout(double fetchPenalty) {
+        long[] memory = new long[workers.size()];
+        for (WorkerAllocation worker : workers) {
+            memory[worker.index()] = worker.freeBytes();
         }
         int[] cells = new int[models.size()];
         for (int m = 0; m < models.size(); m++) {
-            models.get(m).shards().forEach(s -> memory[s.load().index()] += s.bytes());
+            models.get(m).shards().forEach(s -> memory[s.worker().index()] += s.memoryBytes());
             cells[m] = models.get(m).shards().isEmpty() ? minKvCells : models.get(m).kvCells();
         }
-        Layout layout = new Layout(models, loads, memory, cells, fetchPrice);
+        Layout layout = new Layout(models, workers, memory, cells, fetchPenalty);
         for (int m = 0; m < models.size(); m++) {
             fill(layout, m);
         }
@@ -125,16 +129,16 @@ final class PlanRefiner {
 
     private void fill(Layout layout, int m) {
         ModelAllocation model = models.get(m);
-        SortedSet<Integer> places = new TreeSet<>(List.of(0, model.blocks()));
+        SortedSet<Integer> splitPoints = new TreeSet<>(List.of(0, model.blockCount()));
         for (Span span : model.spans()) {
-            places.add(span.first());
-            places.add(span.end());
+            splitPoints.add(span.first());
+            splitPoints.add(span.end());
         }
-        layout.cut(m, places.stream().mapToInt(Integer::intValue).toArray());
+        layout.setGrid(m, splitPoints.stream().mapToInt(Integer::intValue).toArray());
         for (PlannedShard shard : model.shards()) {
-            int first = places.headSet(shard.span().first()).size();
-            int end = places.headSet(shard.span().end()).size();
-            layout.give(shard.load().index(), m, first, end);
+            int first = splitPoints.headSet(shard.span().first()).size();
+            int end = splitPoints.headSet(shard.span().end()).size();
+            layout.assign(shard.worker().index(), m, first, end);
         }
     }
 
@@ -142,38 +146,38 @@ final class PlanRefiner {
         List<List<PlannedShard>> old = new ArrayList<>();
         models.forEach(model -> old.add(model.clear()));
         for (int m = 0; m < models.size(); m++) {
-            for (WorkerAllocation load : loads) {
-                if (found.holds(load.index(), m)) {
-                    Span span = found.span(load.index(), m);
-                    give(models.get(m), load, span, found.kvCells(m), old.get(m));
+            for (WorkerAllocation worker : workers) {
+                if (found.holds(worker.index(), m)) {
+                    Span span = found.span(worker.index(), m);
+                    assignOrKeep(models.get(m), worker, span, found.kvCells(m), old.get(m));
                 }
             }
         }
-        boolean good = true;
+        boolean valid = true;
         for (int m = 0; m < models.size(); m++) {
             ModelAllocation model = models.get(m);
-            boolean was = !old.get(m).isEmpty();
-            good &= (model.covered() || !was) && new Handover(model).completes();
-            if (model.covered() && !was) {
-                widen(model);
+            boolean wasPlaced = !old.get(m).isEmpty();
+            valid &= (model.isCovered() || !wasPlaced) && new Handover(model).canComplete();
+            if (model.isCovered() && !wasPlaced) {
+                growKvCaches(model);
             }
         }
-        if (!good) {
+        if (!valid) {
             models.forEach(ModelAllocation::clear);
-            old.forEach(shards -> shards.forEach(shard -> shard.model().put(shard)));
+            old.forEach(shards -> shards.forEach(shard -> shard.model().add(shard)));
         }
-        return good;
+        return valid;
     }
 
-    /** Gives a model that was fitted in with the smallest KV caches larger ones, if they fit. */
-    private void widen(ModelAllocation model) {
+    /** Enlarges the KV caches of a model that was placed with the minimum size, if they fit. */
+    private void growKvCaches(ModelAllocation model) {
         List<PlannedShard> small = model.clear();
-        for (int cells = model.model().wantedPositions(kvPositions);
+        for (int cells = model.spec().desiredPositions(kvPositions);
                 cells > minKvCells;
                 cells /= 2) {
             for (PlannedShard shard : small) {
-                if (model.canGive(shard.load(), shard.span(), cells)) {
-                    model.give(shard.load(), shard.span(), cells);
+                if (model.canAssign(shard.worker(), shard.span(), cells)) {
+                    model.assign(shard.worker(), shard.span(), cells);
                 }
             }
             if (model.shards().size() == small.size()) {
@@ -181,26 +185,26 @@ final class PlanRefiner {
             }
             model.clear();
         }
-        small.forEach(model::put);
+        small.forEach(model::add);
     }
 
-    /** What stands there already is kept as it is. */
-    private static void give(
+    /** Assigns a span, keeping the worker's existing shard of that span unchanged if it has one. */
+    private static void assignOrKeep(
             ModelAllocation model,
-            WorkerAllocation load,
+            WorkerAllocation worker,
             Span span,
             int kvCells,
             List<PlannedShard> old) {
         List<PlannedShard> same = new ArrayList<>();
         for (PlannedShard shard : old) {
-            if (shard.load() == load && shard.span().equals(span)) {
+            if (shard.worker() == worker && shard.span().equals(span)) {
                 same.add(shard);
             }
         }
         if (same.isEmpty()) {
-            model.give(load, span, kvCells);
+            model.assign(worker, span, kvCells);
         } else {
-            same.forEach(model::put);
+            same.forEach(model::add);
         }
     }
 }

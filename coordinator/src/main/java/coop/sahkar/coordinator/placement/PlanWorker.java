@@ -7,21 +7,20 @@ import coop.sahkar.proto.LlamaRelease;
 import java.util.List;
 
 /**
- * A worker as the planner sees it.
+ * A worker as input to the planner.
  *
- * @param id its id
- * @param memoryBytes memory of the machine that it lends
- * @param bytesPerSecond weight bytes it passes per second in decode where they lie there; 0 when it
- *     did not say
- * @param release what its llama.cpp can load
+ * @param id the worker's id
+ * @param memoryBytes the host memory it contributes
+ * @param bytesPerSecond decode throughput from host memory, in weight bytes; 0 if not reported
+ * @param release its llama.cpp release
  * @param serving the shards it serves now
- * @param failed shards it could not fetch or load lately
- * @param heard whether it reports what it serves; of one that may be back in a moment that is taken
- *     to be what it should
- * @param severalStages whether it can be several stages of a route of such workers
- * @param held what lies on its disk, so that it and others can have it
- * @param diskBytes bytes of shards that its disk can take, those included; 0 when it did not say
- * @param cards memory of graphics cards that it lends besides
+ * @param failed shards it recently failed to download or load
+ * @param reporting whether it is reporting; a briefly disconnected worker is assumed to serve its
+ *     assigned shards
+ * @param multiStage whether it can serve several stages of a route whose workers all support that
+ * @param onDisk the shards on its disk, which it can load and others can download
+ * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
+ * @param gpus the GPU memory it contributes in addition
  */
 public record PlanWorker(
         String id,
@@ -30,18 +29,18 @@ public record PlanWorker(
         LlamaRelease release,
         List<AssignedShard> serving,
         List<AssignedShard> failed,
-        boolean heard,
-        boolean severalStages,
-        List<HeldShard> held,
+        boolean reporting,
+        boolean multiStage,
+        List<HeldShard> onDisk,
         long diskBytes,
-        GpuMemory cards) {
+        GpuMemory gpus) {
     public PlanWorker {
-        held = List.copyOf(held);
+        onDisk = List.copyOf(onDisk);
         serving = List.copyOf(serving);
         failed = List.copyOf(failed);
     }
 
-    /** A worker that can only be one stage of a route. */
+    /** Creates a worker that supports only one stage per route. */
     public PlanWorker(
             String id,
             long memoryBytes,
@@ -49,7 +48,7 @@ public record PlanWorker(
             LlamaRelease release,
             List<AssignedShard> serving,
             List<AssignedShard> failed,
-            boolean heard) {
+            boolean reporting) {
         this(
                 id,
                 memoryBytes,
@@ -57,60 +56,57 @@ public record PlanWorker(
                 release,
                 serving,
                 failed,
-                heard,
+                reporting,
                 false,
                 List.of(),
                 0,
                 GpuMemory.NONE);
     }
 
-    /** The same, serving nothing yet. */
+    /** Creates a single-stage worker that serves nothing yet. */
     public PlanWorker(String id, long memoryBytes, long bytesPerSecond, LlamaRelease release) {
         this(id, memoryBytes, bytesPerSecond, release, List.of(), List.of(), true);
     }
 
-    /** The same, serving these. */
+    /** Returns a copy that serves these shards. */
     public PlanWorker serving(List<AssignedShard> shards) {
-        return with(shards, failed, severalStages, held, cards);
+        return with(shards, failed, multiStage, onDisk, gpus);
     }
 
-    /** The same, with no failures held against it. */
-    PlanWorker forgiven() {
-        return with(serving, List.of(), severalStages, held, cards);
+    PlanWorker withoutFailures() {
+        return with(serving, List.of(), multiStage, onDisk, gpus);
     }
 
-    /** The same, able to be several stages of a route. */
-    public PlanWorker inSeveralStages() {
-        return with(serving, failed, true, held, cards);
+    /** Returns a copy that can serve several stages of one route. */
+    public PlanWorker withMultiStage() {
+        return with(serving, failed, true, onDisk, gpus);
     }
 
-    /** The same, with this on its disk. */
-    public PlanWorker holding(List<HeldShard> onDisk) {
-        return with(serving, failed, severalStages, onDisk, cards);
+    public PlanWorker withOnDisk(List<HeldShard> stored) {
+        return with(serving, failed, multiStage, stored, gpus);
     }
 
-    /** The same, with these graphics cards. */
-    public PlanWorker on(GpuMemory otherCards) {
-        return with(serving, failed, severalStages, held, otherCards);
+    public PlanWorker withGpus(GpuMemory newGpus) {
+        return with(serving, failed, multiStage, onDisk, newGpus);
     }
 
     private PlanWorker with(
-            List<AssignedShard> nowServing,
-            List<AssignedShard> nowFailed,
-            boolean several,
-            List<HeldShard> nowHeld,
-            GpuMemory nowCards) {
+            List<AssignedShard> newServing,
+            List<AssignedShard> newFailed,
+            boolean newMultiStage,
+            List<HeldShard> newOnDisk,
+            GpuMemory newGpus) {
         return new PlanWorker(
                 id,
                 memoryBytes,
                 bytesPerSecond,
                 release,
-                nowServing,
-                nowFailed,
-                heard,
-                several,
-                nowHeld,
+                newServing,
+                newFailed,
+                reporting,
+                newMultiStage,
+                newOnDisk,
                 diskBytes,
-                nowCards);
+                newGpus);
     }
 }

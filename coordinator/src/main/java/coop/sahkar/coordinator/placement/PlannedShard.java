@@ -3,26 +3,26 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.Span;
 
-/** One shard while a plan is made. Compared by identity. */
+/** One shard on one worker during planning. Compared by identity. */
 final class PlannedShard {
-    private final WorkerAllocation load;
+    private final WorkerAllocation worker;
     private final ModelAllocation model;
     private final Span span;
     private final int kvCells;
-    private final long bytes;
-    private final long nanos;
+    private final long memoryBytes;
+    private final long tokenNanos;
 
-    PlannedShard(WorkerAllocation load, ModelAllocation model, Span span, int kvCells) {
-        this.load = load;
+    PlannedShard(WorkerAllocation worker, ModelAllocation model, Span span, int kvCells) {
+        this.worker = worker;
         this.model = model;
         this.span = span;
         this.kvCells = kvCells;
-        this.bytes = model.costs().bytes(span, kvCells);
-        this.nanos = model.costs().nanos(span, load);
+        this.memoryBytes = model.costs().memoryBytes(span, kvCells);
+        this.tokenNanos = model.costs().tokenNanos(span, worker);
     }
 
-    WorkerAllocation load() {
-        return load;
+    WorkerAllocation worker() {
+        return worker;
     }
 
     ModelAllocation model() {
@@ -37,27 +37,26 @@ final class PlannedShard {
         return kvCells;
     }
 
-    /** Memory it takes. */
-    long bytes() {
-        return bytes;
+    long memoryBytes() {
+        return memoryBytes;
     }
 
-    /** Time of one token in it when its worker does nothing else. */
-    long nanos() {
-        return nanos;
+    /** Returns its time per token on an otherwise idle worker. */
+    long tokenNanos() {
+        return tokenNanos;
     }
 
-    /** Whether its worker reports that it serves it now. */
-    boolean serving() {
-        return load.serves(this);
+    /** True if its worker reports serving it. */
+    boolean isServing() {
+        return worker.serves(this);
     }
 
-    /** Whether it is the same shard of the same worker. */
-    boolean same(PlannedShard other) {
-        return load == other.load && span.equals(other.span) && kvCells == other.kvCells;
+    /** True if both have the same worker, span and KV cache size. */
+    boolean sameAs(PlannedShard other) {
+        return worker == other.worker && span.equals(other.span) && kvCells == other.kvCells;
     }
 
-    AssignedShard assigned() {
+    AssignedShard toAssignedShard() {
         return new AssignedShard(model.id(), span, kvCells);
     }
 }

@@ -11,241 +11,247 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides which worker should serve which span. A pure function of the view; the same view gives
- * the same plan, and a plan in force gives itself.
+ * Decides which worker should serve which span. A pure function: the same input gives the same
+ * plan, and an active plan is a fixed point. A chain is a sequence of contiguous spans that covers
+ * a model.
  *
- * <p>Must hold: a worker's shards (weights, KV and overhead) fit into the memory it lends, and its
- * llama.cpp is new enough for them; spans are contiguous and cut at multiples of the grain; a shard
- * is given only to a worker that can have its bytes, from a published source or from a worker that
- * serves them; a model that is served stays served while it changes; a model has at least {@code
- * minStages} stages if there are as many workers.
+ * <p>Constraints: a worker's shards (weights, KV cache and overhead) fit into the memory it
+ * contributes, and its llama.cpp is new enough for them; spans are contiguous and split at
+ * multiples of the grain; a shard is assigned only if its weights are available from a published
+ * source or a worker; a served model stays served during a change; a model has at least {@code
+ * minStages} stages if there are that many workers.
  *
- * <p>Goals, the weightier first:
+ * <p>Goals, by priority:
  *
  * <ol>
- *   <li>every block of every model is covered, older models first;
- *   <li>what stands stays: gaps are mended where they are, by idle workers, then by others with
- *       room, then in place of further copies; a model is built anew only if that does not do;
- *   <li>KV caches hold as many positions as the policy wants, or half, or a quarter, …;
- *   <li>as many tokens per second for each model as are asked of it;
- *   <li>whichever worker goes, a chain of the others is left;
- *   <li>as many tokens per second as possible for the model that gets least of what is asked of it,
- *       with as few stages as do;
- *   <li>workers left over serve the weakest spans.
+ *   <li>every layer of every model is covered, older models first;
+ *   <li>existing shards stay: gaps are filled by idle workers, then by others with free memory,
+ *       then by evicting replicas; a model is rebuilt only if that fails;
+ *   <li>KV caches have the size that the policy asks for, or half, or a quarter, and so on;
+ *   <li>each model's throughput meets its demand;
+ *   <li>a chain remains after the loss of any one worker;
+ *   <li>the throughput of the worst-served model relative to its demand is maximal, with as few
+ *       stages as possible;
+ *   <li>remaining workers replicate the bottleneck spans.
  * </ol>
  *
- * <p>Beside a head is room for its draft model, unless a model would go without a chain for that,
- * or depend on a single worker.
+ * <p>Each head reserves memory for its draft model, unless that would leave a model uncovered or
+ * dependent on a single worker.
  *
- * <p>A worker that is about to leave is given nothing, and keeps a shard only until others serve
- * its blocks; where nobody can, it may go at once.
+ * <p>A leaving worker gets no new shards and keeps a shard only until others serve its layers. If
+ * no other worker can, it may leave at once.
  *
- * <p>A model that cannot be covered keeps what serves it, and is explained in a sentence. Workers
- * that are away keep the parts that nobody serves, so that a model heals when they return, whatever
- * became of the attempt to have others fetch them; and if no publisher offers its bytes, all.
+ * <p>A model that cannot be covered keeps its serving shards and gets an explanation. Offline
+ * workers keep the shards that no other worker serves, so that the model recovers when they return
+ * even if downloads by others failed. If no publisher offers the model, they keep all its shards.
  */
 public final class Planner {
-    /** A plan is refined until that finds nothing more, so that the next finds nothing either. */
-    private static final int MOST_ROUNDS = 6;
+    /** A plan is refined until it converges, so that the next plan finds nothing to change. */
+    private static final int MAX_ROUNDS = 6;
 
-    /** How many further plans are looked at, in search of one that leads back. */
-    private static final int MOST_AHEAD = 8;
+    /** The number of successor plans checked for a cycle back to the active placement. */
+    private static final int MAX_LOOKAHEAD = 8;
 
-    private final PlanInput view;
+    private final PlanInput input;
     private final WorkerRoster roster;
     private final Map<String, ModelAllocation> byId = new LinkedHashMap<>();
     private final List<ModelAllocation> models = new ArrayList<>();
     private final SortedMap<String, String> shortfalls = new TreeMap<>();
 
-    private Planner(PlanInput view) {
-        this.view = view;
-        this.roster = new WorkerRoster(view.workers(), view.leaving());
-        view.models().forEach(model -> models.add(new ModelAllocation(model)));
+    private Planner(PlanInput input) {
+        this.input = input;
+        this.roster = new WorkerRoster(input.workers(), input.leaving());
+        input.models().forEach(model -> models.add(new ModelAllocation(model)));
         models.stream()
                 .sorted(Comparator.comparing(ModelAllocation::id))
-                .forEach(holding -> byId.put(holding.id(), holding));
+                .forEach(allocation -> byId.put(allocation.id(), allocation));
     }
 
     /**
-     * Makes a plan. One whose own successors would lead back to what is in force is not worth the
-     * way, unless it holds more blocks: what is in force stays then.
+     * Makes a plan. If its successors would lead back to the active placement, that placement is
+     * kept to avoid oscillation, unless more layers get assigned on the way.
      */
-    public static Plan plan(PlanInput view) {
-        SortedMap<String, List<AssignedShard>> now = view.current().assignments();
-        long held = blocks(now);
-        Plan plan = made(view);
-        PlanInput then = view;
+    public static Plan plan(PlanInput input) {
+        SortedMap<String, List<AssignedShard>> current = input.current().assignments();
+        long currentBlocks = assignedBlocks(current);
+        Plan plan = planOnce(input);
+        PlanInput future = input;
         Plan next = plan;
-        for (int i = 0; i < MOST_AHEAD && !next.assignments().equals(now); i++) {
-            if (blocks(next.assignments()) > held) {
+        for (int i = 0; i < MAX_LOOKAHEAD && !next.assignments().equals(current); i++) {
+            if (assignedBlocks(next.assignments()) > currentBlocks) {
                 return plan;
             }
-            then = then.after(next);
-            Plan following = made(then);
+            future = future.afterApplying(next);
+            Plan following = planOnce(future);
             if (following.assignments().equals(next.assignments())) {
                 return plan;
             }
             next = following;
         }
-        return next.assignments().equals(now) ? new Plan(now, plan.shortfalls()) : plan;
+        return next.assignments().equals(current) ? new Plan(current, plan.shortfalls()) : plan;
     }
 
-    private static long blocks(SortedMap<String, List<AssignedShard>> assignments) {
+    private static long assignedBlocks(SortedMap<String, List<AssignedShard>> assignments) {
         return assignments.values().stream()
                 .flatMap(List::stream)
                 .mapToLong(shard -> shard.span().length())
                 .sum();
     }
 
-    private static Plan made(PlanInput view) {
-        Attempt made = sparing(view);
-        if (view.drafts()) {
-            Attempt alone = sparing(view.withoutDrafts());
-            made = made.worseThan(alone) ? alone : made;
+    private static Plan planOnce(PlanInput input) {
+        Attempt attempt = planAvoidingFailures(input);
+        if (input.hasDrafts()) {
+            Attempt withoutDrafts = planAvoidingFailures(input.withoutDrafts());
+            attempt = attempt.isWorseThan(withoutDrafts) ? withoutDrafts : attempt;
         }
-        return made.plan();
+        return attempt.plan();
     }
 
-    /** A plan and who made it. */
+    /** A plan and the planner state that produced it. */
     private record Attempt(Planner planner, Plan plan) {
-        static Attempt of(PlanInput view) {
-            Planner planner = new Planner(view);
+        static Attempt of(PlanInput input) {
+            Planner planner = new Planner(input);
             return new Attempt(planner, planner.plan());
         }
 
-        boolean worseThan(Attempt other) {
-            int more = plan.shortfalls().size() - other.plan.shortfalls().size();
-            return more > 0
-                    || (more == 0 && planner.indispensable() > other.planner.indispensable());
+        boolean isWorseThan(Attempt other) {
+            int extraShortfalls = plan.shortfalls().size() - other.plan.shortfalls().size();
+            return extraShortfalls > 0
+                    || (extraShortfalls == 0
+                            && planner.criticalWorkers() > other.planner.criticalWorkers());
         }
     }
 
     /**
-     * Workers are not given again what they failed with lately, unless a model would go without.
+     * Avoids reassigning shards that a worker recently failed on, unless that leaves a model
+     * uncovered.
      */
-    private static Attempt sparing(PlanInput view) {
-        Attempt made = Attempt.of(view);
-        boolean failed = view.workers().stream().anyMatch(worker -> !worker.failed().isEmpty());
-        if (failed && !made.plan().shortfalls().isEmpty()) {
-            Attempt again = Attempt.of(view.forgiving());
-            int shortfalls = made.plan().shortfalls().size();
-            return again.plan().shortfalls().size() < shortfalls ? again : made;
+    private static Attempt planAvoidingFailures(PlanInput input) {
+        Attempt attempt = Attempt.of(input);
+        boolean failed = input.workers().stream().anyMatch(worker -> !worker.failed().isEmpty());
+        if (failed && !attempt.plan().shortfalls().isEmpty()) {
+            Attempt retry = Attempt.of(input.ignoringFailures());
+            int shortfalls = attempt.plan().shortfalls().size();
+            return retry.plan().shortfalls().size() < shortfalls ? retry : attempt;
         }
-        return made;
+        return attempt;
     }
 
-    /** Workers that models stand and fall with. */
-    private int indispensable() {
+    /** Counts the single points of failure over all covered models. */
+    private int criticalWorkers() {
         return models.stream()
-                .filter(ModelAllocation::covered)
-                .mapToInt(model -> Redundancy.indispensable(model.blocks(), model.shards()))
+                .filter(ModelAllocation::isCovered)
+                .mapToInt(model -> Redundancy.criticalWorkers(model.blockCount(), model.shards()))
                 .sum();
     }
 
     private Plan plan() {
-        new PlacementSeeder(view, roster, byId).keep();
-        CoveragePlanner coverer = new CoveragePlanner(view, roster.all());
-        models.forEach(coverer::cover);
-        for (int round = 0; round < MOST_ROUNDS; round++) {
+        new PlacementSeeder(input, roster, byId).seed();
+        CoveragePlanner coverage = new CoveragePlanner(input, roster.all());
+        models.forEach(coverage::cover);
+        for (int round = 0; round < MAX_ROUNDS; round++) {
             List<ModelAllocation> covered =
-                    models.stream().filter(ModelAllocation::covered).toList();
-            covered.forEach(coverer::improve);
-            new ReplicaPlanner(covered, roster.all()).add();
+                    models.stream().filter(ModelAllocation::isCovered).toList();
+            covered.forEach(coverage::improve);
+            new ReplicaPlanner(covered, roster.all()).addReplicas();
             if (!refine(round)) {
                 break;
             }
         }
         List<ModelAllocation> uncovered =
-                models.stream().filter(model -> !model.covered()).toList();
+                models.stream().filter(model -> !model.isCovered()).toList();
         models.stream()
-                .filter(ModelAllocation::covered)
-                .forEach(model -> StandbyPlanner.add(model, roster.all(), view));
+                .filter(ModelAllocation::isCovered)
+                .forEach(model -> StandbyPlanner.add(model, roster.all(), input));
         models.forEach(Planner::handOver);
-        roster.all().forEach(Planner::fit);
-        return written(uncovered);
+        roster.all().forEach(Planner::trimToMemory);
+        return toPlan(uncovered);
     }
 
     private boolean refine(int round) {
-        List<ModelAllocation> free =
-                models.stream().filter(m -> m.covered() || m.shards().isEmpty()).toList();
-        return new PlanRefiner(free, roster.all(), view.minKvPositions(), view.kvPositions())
+        List<ModelAllocation> refinable =
+                models.stream().filter(m -> m.isCovered() || m.shards().isEmpty()).toList();
+        return new PlanRefiner(refinable, roster.all(), input.minKvPositions(), input.kvPositions())
                 .refine(round == 0);
     }
 
-    /** One that is about to leave waits only for what will come. */
+    /**
+     * Stages the transition. A leaving worker is kept waiting only if the handover can complete.
+     */
     private static void handOver(ModelAllocation model) {
-        if (model.onlyGrew() && model.leaving().isEmpty()) {
-            return; // nobody gives anything up
+        if (model.keepsInitialShards() && model.leavingShards().isEmpty()) {
+            return; // No shard is removed.
         }
         Handover handover = new Handover(model);
-        if (!model.covered() || !handover.completes()) {
-            model.letGo();
+        if (!model.isCovered() || !handover.canComplete()) {
+            model.releaseLeaving();
             handover = new Handover(model);
         }
-        handover.stage();
+        handover.applyNextStep();
     }
 
-    /** What must stay a while can leave too little room for what is new: that waits. */
-    private static void fit(WorkerAllocation load) {
-        if (load.freeBytes() >= 0) {
+    /** Defers new shards that do not fit next to those retained for a handover. */
+    private static void trimToMemory(WorkerAllocation worker) {
+        if (worker.freeBytes() >= 0) {
             return;
         }
-        for (PlannedShard shard : List.copyOf(load.shards()).reversed()) {
-            boolean stood = shard.model().before().stream().anyMatch(shard::same);
-            if (load.freeBytes() < 0 && !stood) {
-                shard.model().take(shard);
+        for (PlannedShard shard : List.copyOf(worker.shards()).reversed()) {
+            boolean wasAssigned = shard.model().initialShards().stream().anyMatch(shard::sameAs);
+            if (worker.freeBytes() < 0 && !wasAssigned) {
+                shard.model().remove(shard);
             }
         }
     }
 
-    private Plan written(List<ModelAllocation> uncovered) {
+    private Plan toPlan(List<ModelAllocation> uncovered) {
         SortedMap<String, List<AssignedShard>> assignments = assignments();
         for (ModelAllocation model : uncovered) {
             shortfalls.put(
-                    model.id(), ShortfallMessages.of(model, roster.all(), view.minKvPositions()));
+                    model.id(),
+                    ShortfallMessages.explain(model, roster.all(), input.minKvPositions()));
         }
-        keepForThoseAway(assignments);
+        keepOfflineAssignments(assignments);
         return new Plan(assignments, shortfalls);
     }
 
-    /** The placement in force, changed where it changes. */
+    /** Returns the active placement with the planned changes applied. */
     private SortedMap<String, List<AssignedShard>> assignments() {
         SortedMap<String, List<AssignedShard>> assignments =
-                new TreeMap<>(view.current().assignments());
-        assignments.keySet().removeIf(worker -> !roster.has(worker));
+                new TreeMap<>(input.current().assignments());
+        assignments.keySet().removeIf(worker -> !roster.isActive(worker));
         SortedMapCursor<List<AssignedShard>> current =
-                new SortedMapCursor<>(view.current().assignments());
-        for (WorkerAllocation load : roster.all()) {
-            assign(assignments, load, current.of(load.id()));
+                new SortedMapCursor<>(input.current().assignments());
+        for (WorkerAllocation worker : roster.all()) {
+            assign(assignments, worker, current.seek(worker.id()));
         }
-        roster.leaving().forEach(load -> assign(assignments, load, null));
+        roster.leaving().forEach(worker -> assign(assignments, worker, null));
         return assignments;
     }
 
     private static void assign(
             SortedMap<String, List<AssignedShard>> assignments,
-            WorkerAllocation load,
-            @Nullable List<AssignedShard> had) {
-        List<AssignedShard> shards = load.assigned();
+            WorkerAllocation worker,
+            @Nullable List<AssignedShard> previous) {
+        List<AssignedShard> shards = worker.assignedShards();
         if (shards.isEmpty()) {
-            if (had != null) {
-                assignments.remove(load.id());
+            if (previous != null) {
+                assignments.remove(worker.id());
             }
-        } else if (!shards.equals(had)) {
-            assignments.put(load.id(), shards);
+        } else if (!shards.equals(previous)) {
+            assignments.put(worker.id(), shards);
         }
     }
 
-    private void keepForThoseAway(SortedMap<String, List<AssignedShard>> assignments) {
-        view.current()
+    private void keepOfflineAssignments(SortedMap<String, List<AssignedShard>> assignments) {
+        input.current()
                 .assignments()
                 .forEach((worker, shards) -> {
-                    if (roster.has(worker)) {
+                    if (roster.isActive(worker)) {
                         return;
                     }
                     for (AssignedShard shard : shards) {
                         ModelAllocation model = byId.get(shard.modelId());
-                        if (model != null && waitedFor(model, shard, roster.leaves(worker))) {
+                        if (model != null && shouldKeep(model, shard, roster.isLeaving(worker))) {
                             add(assignments, worker, shard);
                         }
                     }
@@ -253,20 +259,21 @@ public final class Planner {
     }
 
     /**
-     * Whether a part is kept for one that is away: it may turn out that nobody else can have it.
+     * True if an absent worker keeps this shard, because it may turn out that no other worker can
+     * obtain it.
      */
-    private boolean waitedFor(ModelAllocation model, AssignedShard shard, boolean leaves) {
-        boolean unserved = !leaves && !model.servedNow(shard.span());
-        return unserved || (!model.model().sourced() && shortfalls.containsKey(model.id()));
+    private boolean shouldKeep(ModelAllocation model, AssignedShard shard, boolean isLeaving) {
+        boolean unserved = !isLeaving && !model.isServed(shard.span());
+        return unserved || (!model.spec().hasSource() && shortfalls.containsKey(model.id()));
     }
 
     private static void add(
             SortedMap<String, List<AssignedShard>> assignments,
             String worker,
             AssignedShard shard) {
-        List<AssignedShard> more = new ArrayList<>(assignments.getOrDefault(worker, List.of()));
-        more.add(shard);
-        more.sort(WorkerAllocation.SHARDS);
-        assignments.put(worker, more);
+        List<AssignedShard> updated = new ArrayList<>(assignments.getOrDefault(worker, List.of()));
+        updated.add(shard);
+        updated.sort(WorkerAllocation.SHARD_ORDER);
+        assignments.put(worker, updated);
     }
 }

@@ -9,71 +9,72 @@ import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Whether a model outlives the loss of any one of its workers: whoever goes, the others still have
- * a chain, so that answers go on at once and not only after something was fetched.
+ * Checks whether a model survives the loss of any one worker: the others must still form a chain,
+ * so that generations continue at once instead of waiting for a download.
  */
 final class Redundancy {
     private Redundancy() {}
 
-    /** Whether a chain is left when a worker has gone. */
-    static boolean outlives(ModelAllocation model, WorkerAllocation gone) {
-        SortedSet<Span> left = new TreeSet<>(model.spans());
-        for (PlannedShard own : gone.shards()) {
-            if (own.model() == model && model.holders(own.span()) == 1) {
-                left.remove(own.span());
+    /** True if a chain remains without the given worker. */
+    static boolean survivesLossOf(ModelAllocation model, WorkerAllocation lost) {
+        SortedSet<Span> remaining = new TreeSet<>(model.spans());
+        for (PlannedShard shard : lost.shards()) {
+            if (shard.model() == model && model.replicaCount(shard.span()) == 1) {
+                remaining.remove(shard.span());
             }
         }
-        return Chains.shortest(model.blocks(), left) > 0;
+        return Chains.minStages(model.blockCount(), remaining) > 0;
     }
 
     /**
-     * Workers without whom these shards would be no chain; the largest number when they are none.
+     * Counts the workers without which these shards form no chain; {@code Integer.MAX_VALUE} if
+     * they form none at all.
      */
-    static int indispensable(int blocks, Collection<PlannedShard> shards) {
+    static int criticalWorkers(int blocks, Collection<PlannedShard> shards) {
         SortedMap<Span, @Nullable WorkerAllocation> onlyHolder = new TreeMap<>();
         for (PlannedShard shard : shards) {
-            boolean alone =
+            boolean soleHolder =
                     !onlyHolder.containsKey(shard.span())
-                            || onlyHolder.get(shard.span()) == shard.load();
-            onlyHolder.put(shard.span(), alone ? shard.load() : null);
+                            || onlyHolder.get(shard.span()) == shard.worker();
+            onlyHolder.put(shard.span(), soleHolder ? shard.worker() : null);
         }
-        if (Chains.shortest(blocks, onlyHolder.keySet()) == 0) {
+        if (Chains.minStages(blocks, onlyHolder.keySet()) == 0) {
             return Integer.MAX_VALUE;
         }
         int count = 0;
         SortedSet<Integer> tried = new TreeSet<>();
-        for (WorkerAllocation gone : onlyHolder.values()) {
-            if (gone != null && tried.add(gone.index())) {
-                SortedSet<Span> left = new TreeSet<>(onlyHolder.keySet());
-                left.removeIf(span -> onlyHolder.get(span) == gone);
-                count += Chains.shortest(blocks, left) == 0 ? 1 : 0;
+        for (WorkerAllocation lost : onlyHolder.values()) {
+            if (lost != null && tried.add(lost.index())) {
+                SortedSet<Span> remaining = new TreeSet<>(onlyHolder.keySet());
+                remaining.removeIf(span -> onlyHolder.get(span) == lost);
+                count += Chains.minStages(blocks, remaining) == 0 ? 1 : 0;
             }
         }
         return count;
     }
 
     /**
-     * Workers without whom there would be no chain.
+     * Counts the workers without which there is no chain.
      *
-     * @param firsts by worker, the place at which its part begins; -1 when it holds nothing
-     * @param ends by worker, the place at which its part ends
-     * @param last the place at which the model ends
+     * @param firsts by worker, the grid point at which its span begins; -1 if it has none
+     * @param ends by worker, the grid point at which its span ends
+     * @param last the grid point at which the model ends
      */
-    static int indispensable(int[] firsts, int[] ends, int last) {
+    static int criticalWorkers(int[] firsts, int[] ends, int last) {
         int count = 0;
-        for (int gone = 0; gone < firsts.length; gone++) {
-            count += firsts[gone] >= 0 && !reaches(firsts, ends, last, gone) ? 1 : 0;
+        for (int lost = 0; lost < firsts.length; lost++) {
+            count += firsts[lost] >= 0 && !hasChainWithout(firsts, ends, last, lost) ? 1 : 0;
         }
         return count;
     }
 
-    private static boolean reaches(int[] firsts, int[] ends, int last, int gone) {
+    private static boolean hasChainWithout(int[] firsts, int[] ends, int last, int lost) {
         boolean[] reached = new boolean[last + 1];
         reached[0] = true;
-        for (int place = 0; place < last; place++) {
-            for (int load = 0; reached[place] && load < firsts.length; load++) {
-                if (firsts[load] == place && load != gone) {
-                    reached[ends[load]] = true;
+        for (int point = 0; point < last; point++) {
+            for (int worker = 0; reached[point] && worker < firsts.length; worker++) {
+                if (firsts[worker] == point && worker != lost) {
+                    reached[ends[worker]] = true;
                 }
             }
         }

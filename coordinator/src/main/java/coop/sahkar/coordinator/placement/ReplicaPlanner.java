@@ -9,119 +9,125 @@ import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Further copies of the spans of models that are covered. A worker that has nothing to do serves a
- * span that a model stands and falls with, or else the weakest span that it can hold. A span that a
- * single worker holds gets a second holder where there is memory for it, or where another span has
- * three, so that the loss of a worker costs no fetching. When demand has moved, copies of the
- * strongest spans make way for the weakest.
+ * Adds replicas of the spans of covered models. An idle worker gets a span that is a single point
+ * of failure, or else the lowest-capacity span it can hold. A span with one holder gets a second
+ * one if there is free memory or another span has three, so that losing a worker needs no download.
+ * When demand shifts, replicas move from the highest-capacity spans to the lowest.
  */
 final class ReplicaPlanner {
-    /** A copy changes its span only if the one it leaves is so many times as strong. */
-    private static final double WORTH_MOVING = 2;
+    /**
+     * A replica moves only if its span has at least this many times the capacity of the target
+     * span.
+     */
+    private static final double MIN_CAPACITY_RATIO = 2;
 
-    /** Of so many workers, one may change its span in one plan. */
-    private static final int MOVING_PART = 50;
+    /** One move per plan is allowed for this many workers. */
+    private static final int WORKERS_PER_MOVE = 50;
 
-    private static final int MOST_TRIES = 32;
+    private static final int MAX_TRIES = 32;
 
     private final List<ModelAllocation> models;
-    private final List<WorkerAllocation> loads;
-    private final SpanCapacities strengths;
+    private final List<WorkerAllocation> workers;
+    private final SpanCapacities capacities;
 
-    ReplicaPlanner(List<ModelAllocation> models, List<WorkerAllocation> loads) {
+    ReplicaPlanner(List<ModelAllocation> models, List<WorkerAllocation> workers) {
         this.models = models;
-        this.loads = loads;
-        this.strengths = new SpanCapacities(models);
+        this.workers = workers;
+        this.capacities = new SpanCapacities(models);
     }
 
-    void add() {
+    void addReplicas() {
         List<WorkerAllocation> idle =
-                new ArrayList<>(loads.stream().filter(WorkerAllocation::idle).toList());
+                new ArrayList<>(workers.stream().filter(WorkerAllocation::isIdle).toList());
         idle.sort(
                 Comparator.comparingLong((WorkerAllocation l) -> -l.bytesPerSecond())
                         .thenComparingInt(WorkerAllocation::index));
-        List<SpanCapacities.Entry> lonely = lonely();
-        for (WorkerAllocation load : idle) {
-            SpanCapacities.Entry entry = lonelyFor(load, lonely);
+        List<SpanCapacities.Entry> critical = criticalSpans();
+        for (WorkerAllocation worker : idle) {
+            SpanCapacities.Entry entry = takeCriticalSpanFor(worker, critical);
             if (entry == null) {
-                entry = weakestFor(load, Double.MAX_VALUE);
+                entry = bottleneckFor(worker, Double.MAX_VALUE);
             }
             if (entry != null) {
-                give(load, entry);
+                assign(worker, entry);
             }
         }
-        second();
-        // What stands is moved by a search where there are few, which sees more.
-        if (!PlanRefiner.few(models, loads)) {
-            lonely().forEach(this::second);
-            balance();
+        addSecondReplica();
+        // In small pools the layout search moves existing shards instead, with better results.
+        if (!PlanRefiner.isSmallPool(models, workers)) {
+            criticalSpans().forEach(this::addSecondReplica);
+            rebalance();
         }
     }
 
-    /** Spans whose only holder a model cannot do without, the weakest first. */
-    private List<SpanCapacities.Entry> lonely() {
+    /** Returns the spans whose only holder is a single point of failure, lowest capacity first. */
+    private List<SpanCapacities.Entry> criticalSpans() {
         return new ArrayList<>(
-                strengths.weakestFirst().stream()
+                capacities.lowestFirst().stream()
                         .filter(entry ->
-                                StandbyPlanner.lonely(strengths.model(entry), entry.span()))
+                                StandbyPlanner.isCritical(capacities.model(entry), entry.span()))
                         .toList());
     }
 
-    private SpanCapacities.@Nullable Entry lonelyFor(
-            WorkerAllocation load, List<SpanCapacities.Entry> lonely) {
-        for (SpanCapacities.Entry entry : lonely) {
-            ModelAllocation model = strengths.model(entry);
-            if (model.canGive(load, entry.span(), model.kvCells())) {
-                lonely.remove(entry);
+    private SpanCapacities.@Nullable Entry takeCriticalSpanFor(
+            WorkerAllocation worker, List<SpanCapacities.Entry> critical) {
+        for (SpanCapacities.Entry entry : critical) {
+            ModelAllocation model = capacities.model(entry);
+            if (model.canAssign(worker, entry.span(), model.kvCells())) {
+                critical.remove(entry);
                 return entry;
             }
         }
         return null;
     }
 
-    private SpanCapacities.@Nullable Entry weakestFor(WorkerAllocation load, double below) {
-        for (SpanCapacities.Entry entry : strengths.weakestFirst()) {
-            if (entry.strength() >= below) {
+    private SpanCapacities.@Nullable Entry bottleneckFor(
+            WorkerAllocation worker, double maxCapacity) {
+        for (SpanCapacities.Entry entry : capacities.lowestFirst()) {
+            if (entry.capacity() >= maxCapacity) {
                 return null;
             }
-            ModelAllocation model = strengths.model(entry);
-            if (model.canGive(load, entry.span(), model.kvCells())) {
+            ModelAllocation model = capacities.model(entry);
+            if (model.canAssign(worker, entry.span(), model.kvCells())) {
                 return entry;
             }
         }
         return null;
     }
 
-    private void give(WorkerAllocation load, SpanCapacities.Entry entry) {
-        ModelAllocation model = strengths.model(entry);
-        strengths.added(model.give(load, entry.span(), model.kvCells()));
+    private void assign(WorkerAllocation worker, SpanCapacities.Entry entry) {
+        ModelAllocation model = capacities.model(entry);
+        capacities.onAdded(model.assign(worker, entry.span(), model.kvCells()));
     }
 
-    private void second() {
-        NavigableSet<WorkerAllocation> roomy = new TreeSet<>(WorkerRoster.ROOMY_FIRST);
+    private void addSecondReplica() {
+        NavigableSet<WorkerAllocation> byFreeMemory = new TreeSet<>(WorkerRoster.MOST_FREE_FIRST);
         for (ModelAllocation model : models) {
             for (Span span : List.copyOf(model.spans())) {
-                if (StandbyPlanner.lonely(model, span)) {
-                    if (roomy.isEmpty()) {
-                        roomy.addAll(loads);
+                if (StandbyPlanner.isCritical(model, span)) {
+                    if (byFreeMemory.isEmpty()) {
+                        byFreeMemory.addAll(workers);
                     }
-                    WorkerAllocation holder = firstThatTakes(roomy, model, span);
+                    WorkerAllocation holder = firstAccepting(byFreeMemory, model, span);
                     if (holder != null) {
-                        roomy.remove(holder);
-                        strengths.added(model.give(holder, span, model.kvCells()));
-                        roomy.add(holder);
+                        byFreeMemory.remove(holder);
+                        capacities.onAdded(model.assign(holder, span, model.kvCells()));
+                        byFreeMemory.add(holder);
                     }
                 }
             }
         }
     }
 
-    /** A second holder is one of three or more of another span that holds nothing else. */
-    private void second(SpanCapacities.Entry lonely) {
-        for (SpanCapacities.Entry strong : strengths.strongest(MOST_TRIES)) {
-            if (strengths.model(strong).holders(strong.span()) > 2) {
-                for (PlannedShard shard : copies(strong)) {
-                    if (changed(shard, lonely)) {
+    /**
+     * Takes the second replica from a span with three or more, using a worker that holds nothing
+     * else.
+     */
+    private void addSecondReplica(SpanCapacities.Entry criticalSpan) {
+        for (SpanCapacities.Entry donor : capacities.highest(MAX_TRIES)) {
+            if (capacities.model(donor).replicaCount(donor.span()) > 2) {
+                for (PlannedShard shard : movableReplicas(donor)) {
+                    if (tryReassign(shard, criticalSpan)) {
                         return;
                     }
                 }
@@ -129,46 +135,46 @@ final class ReplicaPlanner {
         }
     }
 
-    private boolean changed(PlannedShard shard, SpanCapacities.Entry lonely) {
-        ModelAllocation to = strengths.model(lonely);
-        strengths.removing(shard);
-        shard.model().take(shard);
-        boolean can = to.canGive(shard.load(), lonely.span(), to.kvCells());
-        if (can) {
-            give(shard.load(), lonely);
+    private boolean tryReassign(PlannedShard shard, SpanCapacities.Entry criticalSpan) {
+        ModelAllocation target = capacities.model(criticalSpan);
+        capacities.beforeRemove(shard);
+        shard.model().remove(shard);
+        boolean fits = target.canAssign(shard.worker(), criticalSpan.span(), target.kvCells());
+        if (fits) {
+            assign(shard.worker(), criticalSpan);
         } else {
-            shard.model().put(shard);
-            strengths.added(shard);
+            shard.model().add(shard);
+            capacities.onAdded(shard);
         }
-        return can;
+        return fits;
     }
 
-    private List<PlannedShard> copies(SpanCapacities.Entry entry) {
-        return strengths.model(entry).shards().stream()
+    private List<PlannedShard> movableReplicas(SpanCapacities.Entry entry) {
+        return capacities.model(entry).shards().stream()
                 .filter(shard -> shard.span().equals(entry.span()))
-                .filter(shard -> shard.load().shards().size() == 1)
-                .limit(MOST_TRIES)
+                .filter(shard -> shard.worker().shards().size() == 1)
+                .limit(MAX_TRIES)
                 .toList();
     }
 
-    private static @Nullable WorkerAllocation firstThatTakes(
-            NavigableSet<WorkerAllocation> roomy, ModelAllocation model, Span span) {
-        long bytes = model.costs().bytes(span, model.kvCells());
+    private static @Nullable WorkerAllocation firstAccepting(
+            NavigableSet<WorkerAllocation> byFreeMemory, ModelAllocation model, Span span) {
+        long bytes = model.costs().memoryBytes(span, model.kvCells());
         int tries = 0;
-        for (WorkerAllocation load : roomy) {
-            if (load.freeBytes() < bytes || tries++ == MOST_TRIES) {
+        for (WorkerAllocation worker : byFreeMemory) {
+            if (worker.freeBytes() < bytes || tries++ == MAX_TRIES) {
                 return null;
             }
-            if (model.canGive(load, span, model.kvCells())) {
-                return load;
+            if (model.canAssign(worker, span, model.kvCells())) {
+                return worker;
             }
         }
         return null;
     }
 
-    /** Only workers that hold nothing else move: what they give up is what they take on. */
-    private void balance() {
-        int moves = Math.max(1, loads.size() / MOVING_PART);
+    /** Moves only workers with a single shard, whose whole capacity then goes to the new span. */
+    private void rebalance() {
+        int moves = Math.max(1, workers.size() / WORKERS_PER_MOVE);
         for (int move = 0; move < moves; move++) {
             if (!moveOne()) {
                 return;
@@ -177,17 +183,19 @@ final class ReplicaPlanner {
     }
 
     private boolean moveOne() {
-        if (strengths.weakestFirst().isEmpty()) {
+        if (capacities.lowestFirst().isEmpty()) {
             return false;
         }
-        double weakest = strengths.weakestFirst().first().strength();
-        for (SpanCapacities.Entry strong : strengths.strongest(MOST_TRIES)) {
-            if (weakest * WORTH_MOVING > strong.strength()) {
+        double minCapacity = capacities.lowestFirst().first().capacity();
+        for (SpanCapacities.Entry donor : capacities.highest(MAX_TRIES)) {
+            if (minCapacity * MIN_CAPACITY_RATIO > donor.capacity()) {
                 return false;
             }
-            boolean enough = weakest >= 1 && strengths.model(strong).holders(strong.span()) < 3;
-            for (PlannedShard shard : enough ? List.<PlannedShard>of() : copies(strong)) {
-                if (GapFiller.surplus(shard) && moved(strong, shard)) {
+            boolean keepReplicas =
+                    minCapacity >= 1 && capacities.model(donor).replicaCount(donor.span()) < 3;
+            for (PlannedShard shard :
+                    keepReplicas ? List.<PlannedShard>of() : movableReplicas(donor)) {
+                if (GapFiller.isReplicated(shard) && tryMove(donor, shard)) {
                     return true;
                 }
             }
@@ -195,21 +203,24 @@ final class ReplicaPlanner {
         return false;
     }
 
-    private boolean moved(SpanCapacities.Entry strong, PlannedShard shard) {
-        double left = strengths.without(strong, shard);
+    private boolean tryMove(SpanCapacities.Entry donor, PlannedShard shard) {
+        double remainingCapacity = capacities.capacityWithout(donor, shard);
         ModelAllocation model = shard.model();
-        strengths.removing(shard);
-        model.take(shard);
-        SpanCapacities.Entry weak = weakestFor(shard.load(), left);
-        boolean worth = weak != null && weak.strength() * WORTH_MOVING <= strong.strength();
-        if (weak != null && worth) {
-            ModelAllocation other = strengths.model(weak);
-            PlannedShard given = other.give(shard.load(), weak.span(), other.kvCells());
-            strengths.added(given);
+        capacities.beforeRemove(shard);
+        model.remove(shard);
+        SpanCapacities.Entry bottleneck = bottleneckFor(shard.worker(), remainingCapacity);
+        boolean worthMoving =
+                bottleneck != null
+                        && bottleneck.capacity() * MIN_CAPACITY_RATIO <= donor.capacity();
+        if (bottleneck != null && worthMoving) {
+            ModelAllocation other = capacities.model(bottleneck);
+            PlannedShard assigned =
+                    other.assign(shard.worker(), bottleneck.span(), other.kvCells());
+            capacities.onAdded(assigned);
             return true;
         }
-        model.put(shard);
-        strengths.added(shard);
+        model.add(shard);
+        capacities.onAdded(shard);
         return false;
     }
 }

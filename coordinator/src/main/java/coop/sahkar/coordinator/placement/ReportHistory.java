@@ -13,29 +13,35 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * What the reports of the last minutes say: how much was asked of each model, and which shards
- * failed where. Soft: a coordinator that starts knows nothing of it, takes every model to be asked
- * for alike, and has learnt it again after a minute.
+ * Derives two things from recent worker reports: the demand for each model, and which shards failed
+ * on which workers. Soft state: a starting coordinator assumes equal demand for all models and
+ * relearns it within a minute.
  *
- * <p>Demand is what the workers that begin a model computed: every token of a prompt and an answer
- * passes one of them once. It is told in coarse steps, and changes only when it has changed much,
- * so that plans do not follow its noise.
+ * <p>Demand is measured by the rows that head stages computed, because every prompt and completion
+ * token passes exactly one head. It is coarsely quantized with hysteresis, so that plans do not
+ * follow noise.
  */
 final class ReportHistory {
-    private static final double DEMAND_MILLIS = 60_000;
+    private static final double DEMAND_DECAY_MILLIS = 60_000;
 
-    /** Demand is shown as a power of this, and anew when it left a step by as much again. */
-    private static final double STEP = 4;
+    /**
+     * Demand is quantized to a power of this value and updated only when it is off by more than
+     * this factor.
+     */
+    private static final double DEMAND_STEP = 4;
 
-    /** How long a first failure is held against a worker; twice as long after each further one. */
-    static final long FAILURE_MILLIS = 300_000;
+    /**
+     * How long a shard is not reassigned to a worker after a first failure. Doubles with each
+     * further one.
+     */
+    static final long FAILURE_BACKOFF_MILLIS = 300_000;
 
-    private static final int MOST_DOUBLINGS = 8;
+    private static final int MAX_DOUBLINGS = 8;
 
-    /** Whoever has done well for so long begins anew. */
-    private static final long FORGIVEN_MILLIS = 24 * 60 * 60 * 1_000L;
+    /** The backoff resets after this long without a failure. */
+    private static final long BACKOFF_RESET_MILLIS = 24 * 60 * 60 * 1_000L;
 
-    /** Where a count of rows comes from. */
+    /** Identifies one shard on one worker. */
     private record WorkerShard(String worker, String model, Span span)
             implements Comparable<WorkerShard> {
         @Override
@@ -47,92 +53,97 @@ final class ReportHistory {
     }
 
     /**
-     * What a worker could not fetch or load.
+     * A failure to download or load a shard.
      *
-     * @param times how often it was tried again later, and failed again
-     * @param atMillis when it was last seen to have failed
+     * @param retries how many retries after a backoff have failed too
+     * @param atMillis when the failure was last reported
      */
-    private record Failure(int times, long atMillis) {
-        boolean held(long nowMillis) {
-            return nowMillis - atMillis < FAILURE_MILLIS << Math.min(times, MOST_DOUBLINGS);
+    private record Failure(int retries, long atMillis) {
+        boolean isInBackoff(long nowMillis) {
+            return nowMillis - atMillis
+                    < FAILURE_BACKOFF_MILLIS << Math.min(retries, MAX_DOUBLINGS);
         }
 
-        Failure seen(long nowMillis) {
-            return new Failure(held(nowMillis) ? times : times + 1, nowMillis);
+        Failure seenAgain(long nowMillis) {
+            return new Failure(isInBackoff(nowMillis) ? retries : retries + 1, nowMillis);
         }
     }
 
     private static final class Demand {
         double rows;
-        long shown = 1;
+        long quantized = 1;
     }
 
     private Map<WorkerShard, Long> rows = new LinkedHashMap<>();
     private final SortedMap<String, Demand> demands = new TreeMap<>();
     private final SortedMap<WorkerShard, Failure> failures = new TreeMap<>();
-    private long seenAtMillis = Long.MIN_VALUE;
+    private long observedAtMillis = Long.MIN_VALUE;
 
-    /** Takes note of what the workers of a pool report at this moment. */
-    void observe(PlacementSnapshot sight, List<WorkerPresence> workers) {
-        long now = sight.nowMillis();
-        double passed = seenAtMillis == Long.MIN_VALUE ? 0 : now - seenAtMillis;
-        seenAtMillis = now;
-        Set<String> models = sight.state().models().keySet();
+    /** Updates demand and failures from the workers' current reports. */
+    void observe(PlacementSnapshot snapshot, List<WorkerPresence> workers) {
+        long now = snapshot.nowMillis();
+        double elapsedMillis = observedAtMillis == Long.MIN_VALUE ? 0 : now - observedAtMillis;
+        observedAtMillis = now;
+        Set<String> models = snapshot.state().models().keySet();
         demands.keySet().retainAll(models);
-        demands.values().forEach(demand -> demand.rows *= Math.exp(-passed / DEMAND_MILLIS));
-        Map<WorkerShard, Long> counted = LinkedHashMap.newLinkedHashMap(rows.size());
+        demands.values()
+                .forEach(demand -> demand.rows *= Math.exp(-elapsedMillis / DEMAND_DECAY_MILLIS));
+        Map<WorkerShard, Long> newRows = LinkedHashMap.newLinkedHashMap(rows.size());
         for (WorkerPresence worker : workers) {
             for (ShardStatus shard : worker.shards()) {
-                observe(worker.workerId(), shard, counted, now);
+                observe(worker.workerId(), shard, newRows, now);
             }
         }
-        rows = counted;
-        demands.values().forEach(ReportHistory::show);
+        rows = newRows;
+        demands.values().forEach(ReportHistory::quantize);
         failures.keySet().removeIf(failed -> !models.contains(failed.model()));
-        failures.values().removeIf(old -> !old.held(now) && now - old.atMillis >= FORGIVEN_MILLIS);
+        failures.values()
+                .removeIf(
+                        old -> !old.isInBackoff(now) && now - old.atMillis >= BACKOFF_RESET_MILLIS);
     }
 
     private void observe(
-            String worker, ShardStatus shard, Map<WorkerShard, Long> counted, long now) {
-        boolean begins = shard.serving() && shard.span().isHead();
+            String worker, ShardStatus shard, Map<WorkerShard, Long> newRows, long now) {
+        boolean servingHead = shard.serving() && shard.span().isHead();
         boolean failed = shard.phase() == ShardStatus.Phase.FAILED;
-        if (!begins && !failed) {
+        if (!servingHead && !failed) {
             return;
         }
-        WorkerShard counter = new WorkerShard(worker, shard.modelId(), shard.span());
+        WorkerShard key = new WorkerShard(worker, shard.modelId(), shard.span());
         if (failed) {
-            Failure before = failures.get(counter);
-            failures.put(counter, before == null ? new Failure(0, now) : before.seen(now));
+            Failure previous = failures.get(key);
+            failures.put(key, previous == null ? new Failure(0, now) : previous.seenAgain(now));
             return;
         }
-        // What a shard had computed before it was first seen was not asked for lately.
-        long before = rows.getOrDefault(counter, shard.rowsComputed());
-        long more = shard.rowsComputed() - before;
-        counted.put(counter, shard.rowsComputed());
-        demands.computeIfAbsent(shard.modelId(), _ -> new Demand()).rows += Math.max(0, more);
+        // Rows that a shard computed before it was first observed are not recent demand.
+        long previous = rows.getOrDefault(key, shard.rowsComputed());
+        long delta = shard.rowsComputed() - previous;
+        newRows.put(key, shard.rowsComputed());
+        demands.computeIfAbsent(shard.modelId(), _ -> new Demand()).rows += Math.max(0, delta);
     }
 
-    private static void show(Demand demand) {
-        double perSecond = Math.max(1, demand.rows * 1000 / DEMAND_MILLIS);
-        if (perSecond > demand.shown * STEP || perSecond < demand.shown / STEP) {
-            double steps = Math.round(Math.log(perSecond) / Math.log(STEP));
-            demand.shown = Math.max(1, Math.round(Math.pow(STEP, steps)));
+    private static void quantize(Demand demand) {
+        double perSecond = Math.max(1, demand.rows * 1000 / DEMAND_DECAY_MILLIS);
+        if (perSecond > demand.quantized * DEMAND_STEP
+                || perSecond < demand.quantized / DEMAND_STEP) {
+            double steps = Math.round(Math.log(perSecond) / Math.log(DEMAND_STEP));
+            demand.quantized = Math.max(1, Math.round(Math.pow(DEMAND_STEP, steps)));
         }
     }
 
-    /** Tokens per second asked of a model, roughly; at least 1. */
+    /** Returns a model's approximate demand in tokens per second; at least 1. */
     long demand(String modelId) {
         Demand demand = demands.get(modelId);
-        return demand == null ? 1 : demand.shown;
+        return demand == null ? 1 : demand.quantized;
     }
 
-    /** The shards that workers failed with lately, by worker. */
-    SortedMap<String, List<AssignedShard>> failed() {
+    /** Returns the shards that are in failure backoff, by worker. */
+    SortedMap<String, List<AssignedShard>> failedShards() {
         SortedMap<String, List<AssignedShard>> failed = new TreeMap<>();
-        failures.forEach((counter, failure) -> {
-            if (failure.held(seenAtMillis)) {
-                failed.computeIfAbsent(counter.worker(), _ -> new ArrayList<>())
-                        .add(new AssignedShard(counter.model(), counter.span(), 0));
+        failures.forEach((key, failure) -> {
+            if (failure.isInBackoff(observedAtMillis)) {
+                failed.computeIfAbsent(key.worker(), _ -> new ArrayList<>())
+                        .add(new AssignedShard(key.model(), key.span(), 0));
             }
         });
         return failed;

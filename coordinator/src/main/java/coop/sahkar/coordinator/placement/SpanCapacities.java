@@ -8,67 +8,64 @@ import java.util.NavigableSet;
 import java.util.TreeSet;
 
 /**
- * How strongly each span of each model is served, in tokens per second for each token per second of
- * demand, the weakest first. A span is as strong as its weakest block; a worker's time is shared
- * among its shards by demand.
+ * The capacity of each span of each model, as throughput divided by demand, lowest first. A span's
+ * capacity is that of its slowest layer; a worker's time is divided among its shards by demand.
  */
 final class SpanCapacities {
-    /** A span and its strength. */
-    record Entry(double strength, int model, Span span) {}
+    /** A span, the index of its model, and its capacity. */
+    record Entry(double capacity, int model, Span span) {}
 
-    private static final Comparator<Entry> WEAKEST_FIRST =
-            Comparator.comparingDouble(Entry::strength)
+    private static final Comparator<Entry> LOWEST_FIRST =
+            Comparator.comparingDouble(Entry::capacity)
                     .thenComparingInt(Entry::model)
                     .thenComparing(Entry::span);
 
     private final List<ModelAllocation> models;
     private final List<double[]> rates = new ArrayList<>();
-    private final NavigableSet<Entry> entries = new TreeSet<>(WEAKEST_FIRST);
+    private final NavigableSet<Entry> entries = new TreeSet<>(LOWEST_FIRST);
 
-    /** Of models that are covered. */
+    /** Computes the capacities of covered models. */
     SpanCapacities(List<ModelAllocation> models) {
         this.models = models;
         for (int i = 0; i < models.size(); i++) {
             ModelAllocation model = models.get(i);
-            double[] perBlock = new double[model.blocks()];
+            double[] perBlock = new double[model.blockCount()];
             rates.add(perBlock);
-            model.shards().forEach(shard -> count(perBlock, shard.span(), rate(shard)));
+            model.shards().forEach(shard -> addRate(perBlock, shard.span(), rate(shard)));
             for (Span span : model.spans()) {
                 entries.add(entry(i, span));
             }
         }
     }
 
-    /** All, the weakest first; not to be kept while anything changes. */
-    NavigableSet<Entry> weakestFirst() {
+    /** Returns a live view of all entries; do not iterate over it while shards change. */
+    NavigableSet<Entry> lowestFirst() {
         return entries;
     }
 
-    /** The strongest first. */
-    List<Entry> strongest(int most) {
-        return entries.descendingSet().stream().limit(most).toList();
+    /** Returns the entries with the highest capacity, in descending order. */
+    List<Entry> highest(int limit) {
+        return entries.descendingSet().stream().limit(limit).toList();
     }
 
     ModelAllocation model(Entry entry) {
         return models.get(entry.model());
     }
 
-    /** What a span would have without what one shard adds to it. */
-    double without(Entry entry, PlannedShard shard) {
-        return entry.strength() - rate(shard) / model(entry).model().demand();
+    /** Returns a span's capacity without one shard's contribution. */
+    double capacityWithout(Entry entry, PlannedShard shard) {
+        return entry.capacity() - rate(shard) / model(entry).spec().demand();
     }
 
-    /** A shard was given. */
-    void added(PlannedShard shard) {
-        change(shard, rate(shard));
+    void onAdded(PlannedShard shard) {
+        update(shard, rate(shard));
     }
 
-    /** A shard is about to be taken. */
-    void removing(PlannedShard shard) {
-        change(shard, -rate(shard));
+    void beforeRemove(PlannedShard shard) {
+        update(shard, -rate(shard));
     }
 
-    private void change(PlannedShard shard, double rate) {
+    private void update(PlannedShard shard, double rate) {
         int index = models.indexOf(shard.model());
         if (index < 0) {
             return;
@@ -80,29 +77,29 @@ final class SpanCapacities {
                 entries.remove(entry(index, span));
             }
         }
-        count(rates.get(index), shard.span(), rate);
+        addRate(rates.get(index), shard.span(), rate);
         touched.forEach(span -> entries.add(entry(index, span)));
     }
 
     private Entry entry(int index, Span span) {
-        double weakest = Double.MAX_VALUE;
+        double min = Double.MAX_VALUE;
         double[] perBlock = rates.get(index);
         for (int block = span.first(); block < span.end(); block++) {
-            weakest = Math.min(weakest, perBlock[block]);
+            min = Math.min(min, perBlock[block]);
         }
-        return new Entry(weakest / models.get(index).model().demand(), index, span);
+        return new Entry(min / models.get(index).spec().demand(), index, span);
     }
 
-    /** Tokens per second a shard gives its model. */
+    /** Returns the tokens per second that a shard contributes to its model. */
     private static double rate(PlannedShard shard) {
-        double demanded = 0;
-        for (PlannedShard each : shard.load().shards()) {
-            demanded += (double) each.model().model().demand() * each.nanos();
+        double totalDemandNanos = 0;
+        for (PlannedShard each : shard.worker().shards()) {
+            totalDemandNanos += (double) each.model().spec().demand() * each.tokenNanos();
         }
-        return shard.model().model().demand() * 1e9 / demanded;
+        return shard.model().spec().demand() * 1e9 / totalDemandNanos;
     }
 
-    private static void count(double[] perBlock, Span span, double rate) {
+    private static void addRate(double[] perBlock, Span span, double rate) {
         for (int block = span.first(); block < span.end(); block++) {
             perBlock[block] += rate;
         }

@@ -6,50 +6,53 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.stream.IntStream;
 
-/** The cuts of a model that are worth trying: the coarser first, then the more even. */
+/**
+ * Enumerates the splits (grids) of a model that are worth trying: fewest stages first, then the
+ * most even.
+ */
 final class SplitGrids {
-    /** Places between which cuts are tried; a model of more blocks is cut at some of them only. */
-    private static final int MOST_PLACES = 10;
+    /** A model with more units than this is split at only some of its possible points. */
+    private static final int MAX_SEGMENTS = 10;
 
-    /** Cuts tried for one number of stages. */
-    private static final int MOST_PER_STAGES = 24;
+    private static final int MAX_GRIDS_PER_STAGE_COUNT = 24;
 
     private SplitGrids() {}
 
-    /** The blocks of each cut, 0 and the last included. */
-    static List<int[]> of(Cuts cuts, int leastStages, int mostStages) {
-        int[] places = places(cuts);
+    /** Returns each split as its layer boundaries, including 0 and the layer count. */
+    static List<int[]> candidates(Cuts cuts, int minStages, int maxStages) {
+        int[] splitPoints = splitPoints(cuts);
         List<int[]> all = new ArrayList<>();
-        for (int stages = leastStages;
-                stages <= Math.min(mostStages, places.length - 1);
+        for (int stages = minStages;
+                stages <= Math.min(maxStages, splitPoints.length - 1);
                 stages++) {
-            List<int[]> some = new ArrayList<>();
+            List<int[]> grids = new ArrayList<>();
             int[] grid = new int[stages + 1];
             grid[stages] = cuts.blockCount();
-            choose(places, 1, 1, grid, some);
-            some.sort(Comparator.comparingInt(SplitGrids::unevenness));
-            all.addAll(some.subList(0, Math.min(MOST_PER_STAGES, some.size())));
+            choose(splitPoints, 1, 1, grid, grids);
+            grids.sort(Comparator.comparingInt(SplitGrids::unevenness));
+            all.addAll(grids.subList(0, Math.min(MAX_GRIDS_PER_STAGE_COUNT, grids.size())));
         }
         return all;
     }
 
-    /** The finest cut that is looked at. */
-    static int[] places(Cuts cuts) {
-        int parts = Math.min(cuts.units(), MOST_PLACES);
+    /** Returns the boundaries of the finest split that is considered. */
+    static int[] splitPoints(Cuts cuts) {
+        int parts = Math.min(cuts.units(), MAX_SEGMENTS);
         return IntStream.rangeClosed(0, parts)
                 .map(i -> i == parts ? cuts.blockCount() : cuts.units() * i / parts * cuts.grain())
                 .toArray();
     }
 
-    private static void choose(int[] places, int next, int stage, int[] grid, List<int[]> found) {
+    private static void choose(
+            int[] splitPoints, int next, int stage, int[] grid, List<int[]> found) {
         if (stage == grid.length - 1) {
             found.add(grid.clone());
             return;
         }
-        int left = grid.length - 1 - stage;
-        for (int i = next; i <= places.length - 1 - left; i++) {
-            grid[stage] = places[i];
-            choose(places, i + 1, stage + 1, grid, found);
+        int remaining = grid.length - 1 - stage;
+        for (int i = next; i <= splitPoints.length - 1 - remaining; i++) {
+            grid[stage] = splitPoints[i];
+            choose(splitPoints, i + 1, stage + 1, grid, found);
         }
     }
 

@@ -7,71 +7,75 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Second holders for what a single worker holds, where nobody is left who holds nothing of the
- * model and has room for as large a KV cache as the others have: a worker takes another part beside
- * its own, or a part with a smaller cache. Where it can stand in a route only once, it takes one
- * beside its own only if others hold that too and can do without it.
+ * Adds standby replicas for spans with a single holder when no worker outside the model has memory
+ * for a full-size replica. A worker then takes a second span next to its own, or a span with a
+ * smaller KV cache. A worker that can appear only once in a route takes a second span only if its
+ * own span has other replicas that suffice without it.
  *
- * <p>The last thing a plan does, with the memory that is left: what a worker has beside its own is
- * never counted on for anything else, and makes way for anything else.
+ * <p>This is the last allocation step and uses leftover memory: nothing else relies on a standby
+ * shard, and it yields to any other shard.
  */
 final class StandbyPlanner {
-    /** Parts of one model that are given beside others, at most. */
-    private static final int MOST_PER_MODEL = 16;
+    /** The maximum number of standby shards per model. */
+    private static final int MAX_PER_MODEL = 16;
 
     private final ModelAllocation model;
-    private final List<WorkerAllocation> loads;
-    private final int leastCells;
-    private final boolean severalStages;
-    private final boolean more;
+    private final List<WorkerAllocation> workers;
+    private final int minCells;
+    private final boolean multiStage;
+    private final boolean allowNew;
 
     private StandbyPlanner(
-            ModelAllocation model, List<WorkerAllocation> loads, PlanInput view, boolean more) {
+            ModelAllocation model,
+            List<WorkerAllocation> workers,
+            PlanInput input,
+            boolean allowNew) {
         this.model = model;
-        this.loads = loads;
-        this.leastCells = view.minKvPositions();
-        this.severalStages = view.severalStages();
-        this.more = more;
+        this.workers = workers;
+        this.minCells = input.minKvPositions();
+        this.multiStage = input.supportsMultiStage();
+        this.allowNew = allowNew;
     }
 
     /**
-     * Gives a model second holders, with as large KV caches as let all of its parts have one. As
-     * long as it is not served that would only hold up the first, and before all workers have said
-     * what they can it may be undone in a moment: until then no more are given than there were.
+     * Adds standby replicas with the largest KV cache that lets every span have one. Only existing
+     * standbys are kept while the model is not yet served (new ones would delay the first copy) or
+     * some workers have not reported (they might be undone at once).
      */
-    static void add(ModelAllocation model, List<WorkerAllocation> loads, PlanInput view) {
-        boolean served = model.servedNow(new Span(0, model.blocks()));
-        new StandbyPlanner(model, loads, view, served && view.allHeard()).add();
+    static void add(ModelAllocation model, List<WorkerAllocation> workers, PlanInput input) {
+        boolean served = model.isServed(new Span(0, model.blockCount()));
+        new StandbyPlanner(model, workers, input, served && input.allReporting()).add();
     }
 
     /**
-     * Positions that sessions could have whichever worker went, once second holders are there; 0
-     * where one would be indispensable. Leaves those given. Whoever has room for a copy with as
-     * large a cache gets one, as {@link ReplicaPlanner} will give it, and the rest is for smaller
-     * ones.
+     * Returns the KV positions that remain for sessions after losing any one worker, once standbys
+     * are added; 0 if a single point of failure remains. The added shards stay assigned. Workers
+     * with memory for a full-size replica get one first, as {@link ReplicaPlanner} will do, and
+     * smaller ones use the rest.
      */
-    static int leftAfterLoss(ModelAllocation model, List<WorkerAllocation> loads, PlanInput view) {
-        StandbyPlanner spares = new StandbyPlanner(model, loads, view, true);
-        spares.give(model.kvCells());
-        spares.add();
-        return leftAfterLoss(model);
+    static int cellsAfterLoss(
+            ModelAllocation model, List<WorkerAllocation> workers, PlanInput input) {
+        StandbyPlanner planner = new StandbyPlanner(model, workers, input, true);
+        planner.assignStandbys(model.kvCells());
+        planner.add();
+        return cellsAfterLoss(model);
     }
 
     private void add() {
-        List<PlannedShard> most = List.of();
-        for (int cells = model.kvCells(); cells >= leastCells && wanted(); cells /= 2) {
-            List<PlannedShard> given = give(cells);
-            if (!wanted()) {
+        List<PlannedShard> best = List.of();
+        for (int cells = model.kvCells(); cells >= minCells && hasCriticalSpan(); cells /= 2) {
+            List<PlannedShard> assigned = assignStandbys(cells);
+            if (!hasCriticalSpan()) {
                 return;
             }
-            most = given.size() > most.size() ? given : most;
-            given.reversed().forEach(model::take);
+            best = assigned.size() > best.size() ? assigned : best;
+            assigned.reversed().forEach(model::remove);
         }
-        most.forEach(model::put);
+        best.forEach(model::add);
     }
 
-    private static int leftAfterLoss(ModelAllocation model) {
-        int left = model.kvCells();
+    private static int cellsAfterLoss(ModelAllocation model) {
+        int remaining = model.kvCells();
         for (Span span : model.spans()) {
             List<Integer> cells =
                     model.shards().stream()
@@ -79,79 +83,79 @@ final class StandbyPlanner {
                             .map(PlannedShard::kvCells)
                             .sorted(Comparator.reverseOrder())
                             .toList();
-            left = lonely(model, span) ? 0 : left;
-            left = cells.size() > 1 ? Math.min(left, cells.get(1)) : left;
+            remaining = isCritical(model, span) ? 0 : remaining;
+            remaining = cells.size() > 1 ? Math.min(remaining, cells.get(1)) : remaining;
         }
-        return left;
+        return remaining;
     }
 
-    private boolean wanted() {
-        return model.spans().stream().anyMatch(span -> lonely(model, span));
+    private boolean hasCriticalSpan() {
+        return model.spans().stream().anyMatch(span -> isCritical(model, span));
     }
 
-    private List<PlannedShard> give(int cells) {
-        List<PlannedShard> given = new ArrayList<>();
+    private List<PlannedShard> assignStandbys(int cells) {
+        List<PlannedShard> assigned = new ArrayList<>();
         for (Span span : List.copyOf(model.spans())) {
-            boolean wanted = lonely(model, span);
-            while (given.size() < MOST_PER_MODEL && wanted) {
-                Optional<WorkerAllocation> second = second(span, cells);
-                second.ifPresent(load -> given.add(model.give(load, span, cells)));
-                wanted = second.isPresent() && usable(span) < 2;
+            boolean needed = isCritical(model, span);
+            while (assigned.size() < MAX_PER_MODEL && needed) {
+                Optional<WorkerAllocation> standby = pickWorker(span, cells);
+                standby.ifPresent(worker -> assigned.add(model.assign(worker, span, cells)));
+                needed = standby.isPresent() && usableReplicas(span) < 2;
             }
         }
-        return given;
+        return assigned;
     }
 
     /**
-     * On how many holders of a span a session can count that has the head which is worst for it: a
-     * session stays with its head, which may be unable to stand in for another of its stages.
+     * Counts the replicas of a span that a session can use with the worst choice of head. A session
+     * stays on its head, which may be unable to serve another stage as well.
      */
-    private int usable(Span span) {
-        boolean atHead =
-                !severalStages
+    private int usableReplicas(Span span) {
+        boolean onHeadWorker =
+                !multiStage
                         && !span.isHead()
                         && model.shards().stream()
                                 .filter(shard -> shard.span().equals(span))
-                                .anyMatch(shard -> heads(shard.load(), model));
-        return model.holders(span) - (atHead ? 1 : 0);
+                                .anyMatch(shard -> holdsHead(shard.worker(), model));
+        return model.replicaCount(span) - (onHeadWorker ? 1 : 0);
     }
 
-    /** Whether the model stands and falls with the one worker that holds a span. */
-    static boolean lonely(ModelAllocation model, Span span) {
-        if (model.holders(span) != 1) {
+    /** True if the span has one holder and that worker is a single point of failure. */
+    static boolean isCritical(ModelAllocation model, Span span) {
+        if (model.replicaCount(span) != 1) {
             return false;
         }
         for (PlannedShard shard : model.shards()) {
             if (shard.span().equals(span)) {
-                return !Redundancy.outlives(model, shard.load());
+                return !Redundancy.survivesLossOf(model, shard.worker());
             }
         }
         return false;
     }
 
     /**
-     * Best a worker that is no head, nor becomes one. Then who has it already, then who has least
-     * of the model, then who has most room.
+     * Prefers a worker that neither is nor becomes a head, then one that already has the shard,
+     * then the fewest shards of the model, then the most free memory.
      */
-    private Optional<WorkerAllocation> second(Span span, int cells) {
-        return loads.stream()
-                .filter(load -> mayHave(load, span, cells))
+    private Optional<WorkerAllocation> pickWorker(Span span, int cells) {
+        return workers.stream()
+                .filter(worker -> isEligible(worker, span, cells))
                 .min(
-                        Comparator.comparing((WorkerAllocation load) ->
-                                        span.isHead() || heads(load, model))
-                                .thenComparing(load -> !model.stood(load, span, cells))
-                                .thenComparingInt(load -> load.parts(model))
-                                .thenComparingLong(load -> -load.freeBytes())
+                        Comparator.comparing((WorkerAllocation worker) ->
+                                        span.isHead() || holdsHead(worker, model))
+                                .thenComparing(worker -> !model.wasAssigned(worker, span, cells))
+                                .thenComparingInt(worker -> worker.shardCount(model))
+                                .thenComparingLong(worker -> -worker.freeBytes())
                                 .thenComparingInt(WorkerAllocation::index));
     }
 
-    private boolean mayHave(WorkerAllocation load, Span span, int cells) {
-        return (more || model.stood(load, span, cells))
-                && model.canGiveBeside(load, span, cells, severalStages);
+    private boolean isEligible(WorkerAllocation worker, Span span, int cells) {
+        return (allowNew || model.wasAssigned(worker, span, cells))
+                && model.canAssignAdditional(worker, span, cells, multiStage);
     }
 
-    private static boolean heads(WorkerAllocation load, ModelAllocation model) {
-        return load.shards().stream()
+    private static boolean holdsHead(WorkerAllocation worker, ModelAllocation model) {
+        return worker.shards().stream()
                 .anyMatch(shard -> shard.model() == model && shard.span().isHead());
     }
 }

@@ -4,25 +4,25 @@ import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Changes that can be taken back: shards given and evicted while something is tried. */
+/** Records tentative shard assignments and evictions so that they can be rolled back. */
 final class UndoLog {
-    private final List<PlannedShard> given = new ArrayList<>();
+    private final List<PlannedShard> assigned = new ArrayList<>();
     private final List<PlannedShard> evicted = new ArrayList<>();
 
-    void give(ModelAllocation holding, WorkerAllocation load, Span span, int kvCells) {
-        given.add(holding.give(load, span, kvCells));
+    void assign(ModelAllocation model, WorkerAllocation worker, Span span, int kvCells) {
+        assigned.add(model.assign(worker, span, kvCells));
     }
 
     void evict(PlannedShard shard) {
-        shard.model().take(shard);
+        shard.model().remove(shard);
         evicted.add(shard);
     }
 
-    /** Makes it as if nothing had been tried. */
+    /** Reverts all recorded changes. */
     void undo() {
-        given.reversed().forEach(shard -> shard.model().take(shard));
-        evicted.reversed().forEach(shard -> shard.model().put(shard));
-        given.clear();
+        assigned.reversed().forEach(shard -> shard.model().remove(shard));
+        evicted.reversed().forEach(shard -> shard.model().add(shard));
+        assigned.clear();
         evicted.clear();
     }
 }

@@ -9,47 +9,49 @@ import java.util.Comparator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** One worker while a plan is made: what it has been given, and what that leaves. */
+/** The mutable state of one worker during planning: its assigned shards and remaining memory. */
 final class WorkerAllocation {
-    /** What a worker is taken to pass per second when it did not measure. */
-    private static final long UNMEASURED_BYTES_PER_SECOND = 4_000_000_000L;
+    /** The throughput assumed for a worker that has not measured its own. */
+    private static final long DEFAULT_BYTES_PER_SECOND = 4_000_000_000L;
 
-    /** Speeds are told apart in steps of this many to a doubling. */
+    /** Speeds are quantized to this many steps per doubling. */
     private static final int STEPS_PER_DOUBLING = 8;
 
-    /** Of the memory of a graphics card, what is for weights; keys and values lie there, too. */
-    private static final double WEIGHTS_SHARE = 0.8;
+    /** The share of GPU memory available for weights; the KV cache needs the rest. */
+    private static final double GPU_WEIGHTS_SHARE = 0.8;
 
-    /** llama.cpp makes a KV cache larger than asked for, up to a multiple of this at most. */
-    private static final int CELLS_ROUNDED_TO = 256;
+    /** llama.cpp pads a KV cache up to a multiple of at most this many cells. */
+    private static final int KV_CELL_PADDING = 256;
 
-    /** So that plans that differ only in how they were found are equal. */
-    static final Comparator<AssignedShard> SHARDS =
+    /** A canonical order, so that equivalent plans compare equal. */
+    static final Comparator<AssignedShard> SHARD_ORDER =
             Comparator.comparing(AssignedShard::modelId).thenComparing(AssignedShard::span);
 
     private final PlanWorker worker;
     private final int index;
     private final long bytesPerSecond;
-    private final double cardWeightBytes;
-    private final long cardBytesPerSecond;
+    private final double gpuWeightBytes;
+    private final long gpuBytesPerSecond;
     private final List<PlannedShard> shards = new ArrayList<>(2);
     private long freeBytes;
 
     /**
-     * @param index its place among the workers, sorted by id
+     * Creates a worker with no shards.
+     *
+     * @param index the worker's position among all workers, sorted by id
      */
     WorkerAllocation(PlanWorker worker, int index) {
         this.worker = worker;
         this.index = index;
         this.freeBytes = memoryBytes();
-        this.bytesPerSecond = rounded(worker.bytesPerSecond());
-        this.cardWeightBytes = WEIGHTS_SHARE * worker.cards().bytes();
-        this.cardBytesPerSecond = rounded(worker.cards().bytesPerSecond());
+        this.bytesPerSecond = quantizeSpeed(worker.bytesPerSecond());
+        this.gpuWeightBytes = GPU_WEIGHTS_SHARE * worker.gpus().bytes();
+        this.gpuBytesPerSecond = quantizeSpeed(worker.gpus().bytesPerSecond());
     }
 
-    /** Measured speeds are rough, and a plan must not move because a measurement did. */
-    private static long rounded(long measured) {
-        long speed = measured > 0 ? measured : UNMEASURED_BYTES_PER_SECOND;
+    /** Quantizes a measured speed, so that measurement noise does not change the plan. */
+    private static long quantizeSpeed(long measured) {
+        long speed = measured > 0 ? measured : DEFAULT_BYTES_PER_SECOND;
         double doublings = Math.log((double) speed) / Math.log(2);
         double steps = Math.round(doublings * STEPS_PER_DOUBLING);
         return Math.max(1, Math.round(Math.pow(2, steps / STEPS_PER_DOUBLING)));
@@ -63,14 +65,14 @@ final class WorkerAllocation {
         return index;
     }
 
-    /** Whether it can be several stages of a route of such workers, as far as is known. */
-    boolean severalStages() {
-        return worker.severalStages() || !worker.heard();
+    /** True unless the worker is known to support only one stage per route. */
+    boolean supportsMultiStage() {
+        return worker.multiStage() || !worker.reporting();
     }
 
-    /** Memory it lends, wherever. */
+    /** Returns the host and GPU memory it contributes. */
     long memoryBytes() {
-        return worker.memoryBytes() + worker.cards().bytes();
+        return worker.memoryBytes() + worker.gpus().bytes();
     }
 
     /** Memory left for shards: none at the shard limit, and negative beyond it. */
@@ -84,40 +86,40 @@ final class WorkerAllocation {
     }
 
     /**
-     * Weight bytes it passes per second as long as they fit on its graphics cards, if it has any.
+     * Returns its throughput in weight bytes per second: that of its GPUs if it has any, assuming
+     * the weights fit there.
      */
     long bytesPerSecond() {
-        return cardWeightBytes > 0 ? cardBytesPerSecond : bytesPerSecond;
+        return gpuWeightBytes > 0 ? gpuBytesPerSecond : bytesPerSecond;
     }
 
-    /** How long it takes to pass so many weight bytes. */
-    long nanos(double weightBytes) {
-        double onCards = Math.min(weightBytes, cardWeightBytes);
-        double seconds = (weightBytes - onCards) / bytesPerSecond;
-        return (long) ((seconds + onCards / cardBytesPerSecond) * 1e9);
+    /** Returns the time to read this many weight bytes, filling GPU memory first. */
+    long readNanos(double weightBytes) {
+        double onGpu = Math.min(weightBytes, gpuWeightBytes);
+        double seconds = (weightBytes - onGpu) / bytesPerSecond;
+        return (long) ((seconds + onGpu / gpuBytesPerSecond) * 1e9);
     }
 
-    /** What it has been given. */
     List<PlannedShard> shards() {
         return shards;
     }
 
-    /** The same as a placement says it. */
-    List<AssignedShard> assigned() {
+    /** Returns its shards as placement entries, in canonical order. */
+    List<AssignedShard> assignedShards() {
         List<AssignedShard> assigned = new ArrayList<>(shards.size());
         for (PlannedShard shard : shards) {
-            assigned.add(shard.assigned());
+            assigned.add(shard.toAssignedShard());
         }
-        assigned.sort(SHARDS);
+        assigned.sort(SHARD_ORDER);
         return assigned;
     }
 
-    boolean idle() {
+    boolean isIdle() {
         return shards.isEmpty();
     }
 
-    /** Its shard of a model, if it has one. */
-    @Nullable PlannedShard of(ModelAllocation model) {
+    /** Returns its first shard of a model, or null. */
+    @Nullable PlannedShard shardOf(ModelAllocation model) {
         for (PlannedShard shard : shards) {
             if (shard.model() == model) {
                 return shard;
@@ -126,25 +128,24 @@ final class WorkerAllocation {
         return null;
     }
 
-    /** How many parts of a model it has. */
-    int parts(ModelAllocation model) {
-        int parts = 0;
+    int shardCount(ModelAllocation model) {
+        int shardCount = 0;
         for (PlannedShard shard : shards) {
-            parts += shard.model() == model ? 1 : 0;
+            shardCount += shard.model() == model ? 1 : 0;
         }
-        return parts;
+        return shardCount;
     }
 
-    /** Whether its llama.cpp is new enough for a model. */
+    /** True if its llama.cpp is new enough for the model. */
     boolean canLoad(PlanModel model) {
         return worker.release().atLeast(model.oldestRelease());
     }
 
     /**
-     * Whether it may be given a span: it can load it, did not fail with it or a part of it, and has
-     * a disk for it.
+     * True if it can load the model, has not recently failed on the span or a part of it, and has
+     * the disk space.
      */
-    boolean takes(ModelAllocation model, Span span) {
+    boolean accepts(ModelAllocation model, Span span) {
         for (AssignedShard failed : worker.failed()) {
             boolean within =
                     span.first() <= failed.span().first() && failed.span().end() <= span.end();
@@ -152,33 +153,35 @@ final class WorkerAllocation {
                 return false;
             }
         }
-        return canLoad(model.model()) && hasDisk(model, span);
+        return canLoad(model.spec()) && hasDiskSpace(model, span);
     }
 
-    /** What is in memory is on disk, too: only a disk that is smaller than that matters. */
-    private boolean hasDisk(ModelAllocation model, Span span) {
-        return holds(model.id(), span) || model.costs().weightBytes(span) <= diskRoom();
+    /** Loaded weights are also on disk, so disk space matters only if it is smaller than memory. */
+    private boolean hasDiskSpace(ModelAllocation model, Span span) {
+        return hasOnDisk(model.id(), span) || model.costs().weightBytes(span) <= freeDiskBytes();
     }
 
-    /** Bytes that its disk can take beside its shards; the most there are where it is no limit. */
-    long diskRoom() {
+    /**
+     * Returns the disk space left after its shards; {@code Long.MAX_VALUE} if disk is not the
+     * constraint.
+     */
+    long freeDiskBytes() {
         long disk = worker.diskBytes();
         if (disk == 0 || disk >= memoryBytes()) {
             return Long.MAX_VALUE;
         }
-        long taken = 0;
+        long used = 0;
         for (PlannedShard shard : shards) {
-            taken += shard.model().costs().weightBytes(shard.span());
+            used += shard.model().costs().weightBytes(shard.span());
         }
-        return Math.max(0, disk - taken);
+        return Math.max(0, disk - used);
     }
 
-    /** Whether the whole of a span lies on its disk. */
-    boolean holds(String modelId, Span span) {
-        return worker.held().contains(new HeldShard(modelId, span));
+    boolean hasOnDisk(String modelId, Span span) {
+        return worker.onDisk().contains(new HeldShard(modelId, span));
     }
 
-    /** Whether it reports that it serves a span now, with a KV cache of whatever size. */
+    /** True if it reports serving the span, with any KV cache size. */
     boolean serves(String modelId, Span span) {
         for (AssignedShard shard : worker.serving()) {
             if (shard.modelId().equals(modelId) && shard.span().equals(span)) {
@@ -188,33 +191,33 @@ final class WorkerAllocation {
         return false;
     }
 
-    /** Whether it reports that it serves this now: it need not load it anew. */
+    /** True if it reports serving this shard, so that no reload is needed. */
     boolean serves(PlannedShard wanted) {
         for (AssignedShard shard : worker.serving()) {
-            int more = shard.kvCells() - wanted.kvCells();
+            int extraCells = shard.kvCells() - wanted.kvCells();
             if (shard.modelId().equals(wanted.model().id())
                     && shard.span().equals(wanted.span())
-                    && more >= 0
-                    && more < CELLS_ROUNDED_TO) {
+                    && extraCells >= 0
+                    && extraCells < KV_CELL_PADDING) {
                 return true;
             }
         }
         return false;
     }
 
-    /** Whether what it serves was heard from itself. */
-    boolean heard() {
-        return worker.heard();
+    /** True if its serving state comes from its own reports rather than being assumed. */
+    boolean isReporting() {
+        return worker.reporting();
     }
 
     void add(PlannedShard shard) {
         shards.add(shard);
-        freeBytes -= shard.bytes();
+        freeBytes -= shard.memoryBytes();
     }
 
     void remove(PlannedShard shard) {
         if (shards.remove(shard)) {
-            freeBytes += shard.bytes();
+            freeBytes += shard.memoryBytes();
         }
     }
 }

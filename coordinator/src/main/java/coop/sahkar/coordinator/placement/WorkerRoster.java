@@ -6,57 +6,58 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 
-/** The workers while a plan is made, in the orders that the planner asks for. */
+/** The workers during planning, in the orders that the planner needs. */
 final class WorkerRoster {
-    /** Those with most room first; of equal ones in the order of their ids. */
-    static final Comparator<WorkerAllocation> ROOMY_FIRST =
+    /** Most free memory first; ties in id order. */
+    static final Comparator<WorkerAllocation> MOST_FREE_FIRST =
             Comparator.comparingLong((WorkerAllocation l) -> -l.freeBytes())
                     .thenComparingInt(WorkerAllocation::index);
 
-    private final List<WorkerAllocation> loads = new ArrayList<>();
+    private final List<WorkerAllocation> active = new ArrayList<>();
     private final List<WorkerAllocation> leaving = new ArrayList<>();
     private final Set<String> ids = new LinkedHashSet<>();
     private final Set<String> leavingIds = new LinkedHashSet<>();
 
     /**
-     * @param leaving those that are given nothing any more
+     * Creates a roster with no shards assigned.
+     *
+     * @param leaving workers that are shutting down and get no new shards
      */
     WorkerRoster(List<PlanWorker> workers, List<PlanWorker> leaving) {
         List<PlanWorker> sorted = new ArrayList<>(workers);
         sorted.sort(Comparator.comparing(PlanWorker::id));
         for (PlanWorker worker : sorted) {
-            WorkerAllocation load = new WorkerAllocation(worker, loads.size());
-            loads.add(load);
+            WorkerAllocation allocation = new WorkerAllocation(worker, active.size());
+            active.add(allocation);
             ids.add(worker.id());
         }
         for (PlanWorker worker : leaving) {
-            this.leaving.add(new WorkerAllocation(worker, loads.size() + this.leaving.size()));
+            this.leaving.add(new WorkerAllocation(worker, active.size() + this.leaving.size()));
             leavingIds.add(worker.id());
         }
     }
 
-    /** Those that are about to leave; no others know of them. */
+    /** Returns the leaving workers, which the other lists exclude. */
     List<WorkerAllocation> leaving() {
         return leaving;
     }
 
-    /** All, by id. */
+    /** Returns the active workers, sorted by id. */
     List<WorkerAllocation> all() {
-        return loads;
+        return active;
     }
 
-    /** Whether a worker is here and does not leave. */
-    boolean has(String id) {
+    /** True if the worker is present and not leaving. */
+    boolean isActive(String id) {
         return ids.contains(id);
     }
 
-    /** Whether a worker is about to leave. */
-    boolean leaves(String id) {
+    boolean isLeaving(String id) {
         return leavingIds.contains(id);
     }
 
-    /** Those that have no shard, by id. */
+    /** Returns the active workers without shards, sorted by id. */
     List<WorkerAllocation> idle() {
-        return loads.stream().filter(WorkerAllocation::idle).toList();
+        return active.stream().filter(WorkerAllocation::isIdle).toList();
     }
 }

@@ -1,5 +1,6 @@
 /**
- * Which worker should serve which span: a pure planner, and the loop that has its plans adopted.
+ * Decides which worker serves which span: a pure planner, and the loop that proposes its plans to
+ * the replicated log.
  */
 @NullMarked
 package coop.sahkar.coordinator.placement;

@@ -15,28 +15,31 @@ import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.exceptions.LeaderSteppingDownException;
 
-/** Sends commands to whoever leads, and again to who leads next, until there is a reply. */
+/**
+ * Sends commands to the Raft leader, and resends them after a leader change, until there is a
+ * reply.
+ */
 final class CommandSubmitter {
-    /** How long a command is tried for; after that it is not sent any more. */
-    static final int MOST_MILLIS = 8_000;
+    /** The total time allowed for a command; it is not resent after that. */
+    static final int TIMEOUT_MILLIS = 8_000;
 
     /**
-     * A client that failed so soon after a command was sent was closed under it, as happens when
-     * members change: the command is sent again through its successor.
+     * A client that fails this soon after a send was closed concurrently, as in a membership
+     * change. The command is then resent through its replacement.
      */
-    private static final int SOON_MILLIS = 1_000;
+    private static final int CLOSED_CLIENT_WINDOW_MILLIS = 1_000;
 
-    private static final int AGAIN_MILLIS = 50;
+    private static final int RETRY_DELAY_MILLIS = 50;
 
     /**
-     * For how long a command may be sent to another leader, under its id. The state remembers the
-     * ids of more commands than there can be in this time, of which the election took a part. That
-     * memory does not grow with the timeout factor, so this window is not stretched.
+     * How long a command may be resent to a new leader under the same id. The state remembers more
+     * command ids than can be applied in this time, part of which the election used. That history
+     * does not grow with the timeout factor, so this window is not scaled.
      */
-    private static final int TURNS_MILLIS = 3_000;
+    private static final int REDIRECT_WINDOW_MILLIS = 3_000;
 
-    /** How often a command that has no reply yet looks whether there is another leader. */
-    private static final int TURN_MILLIS = 50;
+    /** How often a pending command checks for a leader change. */
+    private static final int LEADER_POLL_MILLIS = 50;
 
     private final RaftClients clients;
     private final PoolStateMachine machine;
@@ -45,8 +48,10 @@ final class CommandSubmitter {
     private final Time realTime;
 
     /**
-     * @param failure done when this coordinator's own log has failed for good
-     * @param leaderId who leads, as far as this coordinator knows; empty if nobody
+     * Creates a submitter.
+     *
+     * @param failure completes when the local log has failed permanently
+     * @param leaderId the leader as known locally; empty if there is none
      * @param realTime the clock that Ratis runs on
      */
     CommandSubmitter(
@@ -63,38 +68,42 @@ final class CommandSubmitter {
     }
 
     /**
-     * Has a command written.
+     * Submits a command and waits for it.
      *
-     * @return the reply, which is applied here already
-     * @throws LogUnavailableException in a sentence, if it was not, or nobody knows whether it was
+     * @return the reply, once the command is applied locally
+     * @throws LogUnavailableException if the command was not committed or its outcome is unknown
      */
     RaftClientReply send(LoggedCommand command) {
         Message message = PoolStateMachine.message(CommandCodec.write(command));
-        long begun = realTime.nanoTime();
-        long timeoutMillis = realTime.stretch(MOST_MILLIS);
-        long deadline = begun + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
-        long turnsUntil = begun + TimeUnit.MILLISECONDS.toNanos(TURNS_MILLIS);
+        long startNanos = realTime.nanoTime();
+        long timeoutMillis = realTime.stretch(TIMEOUT_MILLIS);
+        long deadline = startNanos + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
+        long redirectDeadline = startNanos + TimeUnit.MILLISECONDS.toNanos(REDIRECT_WINDOW_MILLIS);
         while (true) {
             String leader = leaderId.get();
-            RaftClient client = clients.toward(leader);
-            long soonNanos = realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(SOON_MILLIS);
+            RaftClient client = clients.forLeader(leader);
+            long closedWindowEnd =
+                    realTime.nanoTime()
+                            + TimeUnit.MILLISECONDS.toNanos(CLOSED_CLIENT_WINDOW_MILLIS);
             try {
                 CompletableFuture<RaftClientReply> sent = client.async().send(message);
-                if (overtaken(sent, leader, turnsUntil)) {
-                    continue; // under the same id, so that it takes effect once
+                if (leaderChangedBeforeReply(sent, leader, redirectDeadline)) {
+                    continue; // Resend under the same id, so that it is applied only once.
                 }
                 RaftClientReply reply =
                         await(sent, failure, Math.max(1, millisUntil(deadline)), timeoutMillis);
                 machine.awaitApplied(reply.getLogIndex(), deadline, realTime);
                 return reply;
             } catch (LogUnavailableException e) {
-                boolean closed = clients.failed(client, e) && realTime.nanoTime() - soonNanos < 0;
-                boolean handsOver = e.getCause() instanceof LeaderSteppingDownException;
-                if (millisUntil(deadline) <= 0 || (!closed && !handsOver)) {
+                boolean closed =
+                        clients.replaceIfDead(client, e)
+                                && realTime.nanoTime() - closedWindowEnd < 0;
+                boolean steppingDown = e.getCause() instanceof LeaderSteppingDownException;
+                if (millisUntil(deadline) <= 0 || (!closed && !steppingDown)) {
                     throw e;
                 }
-                // The leader, or the client, took nothing; it is sent again under the same id.
-                realTime.park(AGAIN_MILLIS, TimeUnit.MILLISECONDS);
+                // The leader or the client rejected it unprocessed; resend under the same id.
+                realTime.park(RETRY_DELAY_MILLIS, TimeUnit.MILLISECONDS);
             }
         }
     }
@@ -104,24 +113,24 @@ final class CommandSubmitter {
     }
 
     /**
-     * Whether another leader is known before a reply comes. The one before may be cut off without a
-     * word: Ratis' client would wait for it for seconds, and ask others only then.
+     * True if a new leader becomes known before the reply arrives. The old one may be silently
+     * partitioned, and Ratis' client would wait seconds for it before trying others.
      */
-    private boolean overtaken(
+    private boolean leaderChangedBeforeReply(
             CompletableFuture<RaftClientReply> sent, String leader, long untilNanos) {
         while (realTime.nanoTime() - untilNanos < 0) {
             try {
                 var _ =
                         CompletableFuture.anyOf(sent, failure)
-                                .get(TURN_MILLIS, TimeUnit.MILLISECONDS);
+                                .get(LEADER_POLL_MILLIS, TimeUnit.MILLISECONDS);
                 return false;
             } catch (TimeoutException e) {
-                String now = leaderId.get();
-                if (!now.isEmpty() && !now.equals(leader)) {
+                String currentLeader = leaderId.get();
+                if (!currentLeader.isEmpty() && !currentLeader.equals(leader)) {
                     return true;
                 }
             } catch (ExecutionException e) {
-                return false; // the reason is found by whoever takes the reply
+                return false; // The caller sees the failure when it awaits the reply.
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return false;
@@ -130,20 +139,22 @@ final class CommandSubmitter {
         return false;
     }
 
-    /** Waits for a reply, or for the end of the log, after which no reply comes. */
+    /** Waits for a reply, or for the local log to fail, after which none will come. */
     RaftClientReply await(CompletableFuture<RaftClientReply> future, long timeoutMillis) {
         return await(future, failure, timeoutMillis, timeoutMillis);
     }
 
     /**
-     * @param failure done when the log has failed for good
-     * @param allMillis of which it has waited a part already
+     * Waits for a successful reply.
+     *
+     * @param failure completes when the log has failed permanently
+     * @param totalMillis the overall timeout, for the error message
      */
     static RaftClientReply await(
             CompletableFuture<RaftClientReply> future,
             CompletableFuture<LogBrokenException> failure,
             long timeoutMillis,
-            long allMillis) {
+            long totalMillis) {
         try {
             var _ =
                     CompletableFuture.anyOf(future, failure)
@@ -163,7 +174,7 @@ final class CommandSubmitter {
             future.cancel(true);
             throw new LogUnavailableException(
                     "no majority of the coordinators could be reached in %.0f s"
-                            .formatted(allMillis / 1e3),
+                            .formatted(totalMillis / 1e3),
                     e);
         } catch (ExecutionException e) {
             throw new LogUnavailableException(

@@ -6,28 +6,30 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has entries written that change nothing, for as long as the members change. Where a newcomer's
- * first try was cut short it has the log already, and Ratis waits for it to take one more entry: in
- * a quiet pool none would come.
+ * Writes no-op entries for the duration of a membership change. If a new member's first attempt was
+ * interrupted, it already has the log, and Ratis waits for it to receive one more entry, which in
+ * an idle pool would never come.
  */
 final class NoOpWriter implements AutoCloseable {
-    private static final int EVERY_MILLIS = 500;
+    private static final int INTERVAL_MILLIS = 500;
     private static final Logger LOG = LoggerFactory.getLogger(NoOpWriter.class);
 
-    private final CountDownLatch over = new CountDownLatch(1);
+    private final CountDownLatch closed = new CountDownLatch(1);
 
     /**
-     * @param nudge has an entry written, and may wait for it
+     * Starts writing until closed.
+     *
+     * @param writeNoOp writes one no-op entry; may block
      */
-    NoOpWriter(Runnable nudge) {
-        var _ = Thread.ofVirtual().name("raft-nudges").start(() -> run(nudge));
+    NoOpWriter(Runnable writeNoOp) {
+        var _ = Thread.ofVirtual().name("raft-nudges").start(() -> run(writeNoOp));
     }
 
-    private void run(Runnable nudge) {
+    private void run(Runnable writeNoOp) {
         try {
-            while (!over.await(EVERY_MILLIS, TimeUnit.MILLISECONDS)) {
+            while (!closed.await(INTERVAL_MILLIS, TimeUnit.MILLISECONDS)) {
                 try {
-                    nudge.run();
+                    writeNoOp.run();
                 } catch (RuntimeException e) {
                     LOG.debug("no entry could be written while the members change", e);
                 }
@@ -39,6 +41,6 @@ final class NoOpWriter implements AutoCloseable {
 
     @Override
     public void close() {
-        over.countDown();
+        closed.countDown();
     }
 }

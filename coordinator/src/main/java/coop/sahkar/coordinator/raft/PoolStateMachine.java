@@ -47,11 +47,11 @@ import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.MD5FileUtil;
 
 /**
- * Feeds committed commands to {@link Transition} and keeps the state it gives. Written only by
- * Ratis's updater thread; read by all.
+ * The Ratis state machine: applies committed commands through {@link Transition} and holds the
+ * resulting state. Written only by Ratis' updater thread; read by any thread.
  *
- * <p>It drives its own life cycle: the base class's {@code pause} is empty, and a follower that
- * installs a snapshot dies when its machine has not paused.
+ * <p>It manages its own life cycle, because the base class's {@code pause} is empty and a follower
+ * that installs a snapshot fails unless its state machine has paused.
  */
 final class PoolStateMachine extends BaseStateMachine {
     private static final String PARTIAL = ".partial";
@@ -59,17 +59,19 @@ final class PoolStateMachine extends BaseStateMachine {
     private final SimpleStateMachineStorage storage = new SimpleStateMachineStorage();
     private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
     private final CompletableFuture<Throwable> broken = new CompletableFuture<>();
-    private final CompletableFuture<Void> dismissed = new CompletableFuture<>();
+    private final CompletableFuture<Void> removed = new CompletableFuture<>();
     private final Object progress = new Object();
     private volatile PoolState state;
-    private volatile Runnable membersChanged = () -> {};
+    private volatile Runnable membershipListener = () -> {};
 
     /**
-     * @param first the state before the log's first entry
+     * Creates a state machine.
+     *
+     * @param initialState the state before the first log entry
      */
-    PoolStateMachine(PoolState first) {
-        this.state = first;
-        var _ = broken.thenRun(this::progressed);
+    PoolStateMachine(PoolState initialState) {
+        this.state = initialState;
+        var _ = broken.thenRun(this::signalProgress);
     }
 
     PoolState state() {
@@ -77,18 +79,19 @@ final class PoolStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Done once this node's log can be written no more, or its server has ended: with the reason.
+     * Completes with the cause when the local log can no longer be written or the server has
+     * stopped.
      */
     CompletableFuture<Throwable> broken() {
         return broken;
     }
 
     /**
-     * Done once the others have answered this node that it is none of them: it wanted to lead,
-     * since it had not heard of its removal.
+     * Completes when this node, unaware of its removal, starts an election and its peers reply that
+     * it is not a member.
      */
-    CompletableFuture<Void> dismissed() {
-        return dismissed;
+    CompletableFuture<Void> removed() {
+        return removed;
     }
 
     @Override
@@ -98,8 +101,8 @@ final class PoolStateMachine extends BaseStateMachine {
 
     @Override
     public void notifyServerShutdown(RoleInfoProto roleInfo, boolean allServer) {
-        if (!allServer) { // Ratis ends a single log for this reason only
-            dismissed.complete(null);
+        if (!allServer) { // Ratis closes a single group only when the node was removed.
+            removed.complete(null);
         }
         broken.complete(new IOException("its server has ended"));
     }
@@ -107,17 +110,17 @@ final class PoolStateMachine extends BaseStateMachine {
     @Override
     public void notifyConfigurationChanged(
             long term, long index, RaftConfigurationProto newConfiguration) {
-        membersChanged.run();
+        membershipListener.run();
     }
 
-    /** Has {@code listener} called when the members have changed; it must not wait. */
-    void onMembers(Runnable listener) {
-        membersChanged = listener;
+    /** Sets the listener for membership changes. It must not block. */
+    void onMembershipChange(Runnable listener) {
+        membershipListener = listener;
     }
 
     /**
-     * Waits until an entry of the log, which the leader has applied, is applied here, so that
-     * whoever reads here next sees it.
+     * Waits until an entry that the leader has applied is applied locally, so that later local
+     * reads see it.
      */
     void awaitApplied(long index, long deadlineNanos, Time realTime) {
         synchronized (progress) {
@@ -137,7 +140,7 @@ final class PoolStateMachine extends BaseStateMachine {
         }
     }
 
-    private void progressed() {
+    private void signalProgress() {
         synchronized (progress) {
             progress.notifyAll();
         }
@@ -154,7 +157,8 @@ final class PoolStateMachine extends BaseStateMachine {
         getLifeCycle()
                 .startAndTransition(
                         () -> {
-                            deleteUnfinished(raftStorage.getStorageDir().getStateMachineDir());
+                            deletePartialSnapshots(
+                                    raftStorage.getStorageDir().getStateMachineDir());
                             storage.init(raftStorage);
                             load();
                         },
@@ -177,8 +181,8 @@ final class PoolStateMachine extends BaseStateMachine {
         return storage;
     }
 
-    /** A crash leaves a snapshot half written. */
-    private static void deleteUnfinished(File folder) throws IOException {
+    /** Deletes snapshots left half written by a crash. */
+    private static void deletePartialSnapshots(File folder) throws IOException {
         try (DirectoryStream<Path> files =
                 Files.newDirectoryStream(folder.toPath(), "*" + PARTIAL)) {
             for (Path file : files) {
@@ -198,13 +202,13 @@ final class PoolStateMachine extends BaseStateMachine {
             state = SnapshotCodec.read(in);
         }
         setLastAppliedTermIndex(snapshot.getTermIndex());
-        progressed();
+        signalProgress();
         listeners.forEach(Runnable::run);
     }
 
     /**
-     * A snapshot counts once it has its name, and what has none is unfinished. Its checksum is
-     * therefore there before: a snapshot without one is damaged.
+     * Writes a snapshot, which becomes valid when it is renamed to its final name. The checksum is
+     * saved before the rename, so a snapshot without one is corrupt.
      */
     @Override
     public long takeSnapshot() throws IOException {
@@ -215,7 +219,7 @@ final class PoolStateMachine extends BaseStateMachine {
             SnapshotCodec.write(state, out);
             out.getFD().sync();
         } catch (IOException e) {
-            Files.deleteIfExists(partial.toPath()); // on a full disk the log needs the room more
+            Files.deleteIfExists(partial.toPath()); // On a full disk, free the space for the log.
             throw e;
         }
         MD5Hash checksum = MD5FileUtil.computeMd5ForFile(partial);
@@ -226,7 +230,10 @@ final class PoolStateMachine extends BaseStateMachine {
         return last.getIndex();
     }
 
-    /** Only validates: it may run for several requests at once, and before others are applied. */
+    /**
+     * Only validates the command: this may run concurrently, and before earlier entries are
+     * applied.
+     */
     @Override
     public TransactionContext startTransaction(RaftClientRequest request) throws IOException {
         TransactionContext transaction = super.startTransaction(request);
@@ -248,24 +255,23 @@ final class PoolStateMachine extends BaseStateMachine {
                         state, new LoggedCommand(logged.id(), logged.command(), entry.getIndex()));
         state = outcome.state();
         updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
-        progressed();
+        signalProgress();
         listeners.forEach(Runnable::run);
         return CompletableFuture.completedFuture(message(OutcomeCodec.write(outcome.refusal())));
     }
 
     /**
-     * Reads a committed command. One that this release does not know ends this coordinator before
-     * anything is applied wrongly: to leave it out would be to come to another state than the
-     * others.
+     * Parses a committed command. An unknown command stops this coordinator, because skipping it
+     * would make its state diverge from the others.
      */
     private LoggedCommand read(ByteString data) {
         try {
             LoggedCommand logged = CommandCodec.read(bytes(data));
             if (logged.command() instanceof RaiseLevel raise
-                    && raise.level() > FeatureLevel.KNOWN) {
+                    && raise.level() > FeatureLevel.SUPPORTED) {
                 throw new LogFormatException(
                         "the pool was raised to feature level %d; this release knows level %d: start a newer one"
-                                .formatted(raise.level(), FeatureLevel.KNOWN));
+                                .formatted(raise.level(), FeatureLevel.SUPPORTED));
             }
             return logged;
         } catch (LogFormatException e) {
@@ -274,7 +280,9 @@ final class PoolStateMachine extends BaseStateMachine {
         }
     }
 
-    /** Answers Ratis' read: by then what its leader knew to be committed is applied here. */
+    /**
+     * Serves a Ratis read. By the time it is called, the leader's commit index is applied locally.
+     */
     @Override
     public CompletableFuture<Message> query(Message request) {
         return CompletableFuture.completedFuture(Message.EMPTY);

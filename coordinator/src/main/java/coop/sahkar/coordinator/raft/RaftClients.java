@@ -26,31 +26,33 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Through which a coordinator speaks to those that share its log. When the members change another
- * client takes over; the one before stays for calls that are under way. Thread-safe.
+ * Manages the Ratis client through which a coordinator talks to its Raft group. A membership change
+ * replaces the client; the previous one stays open for calls in progress. Thread-safe.
  */
 final class RaftClients implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RaftClients.class);
     private static final int RETRY_MILLIS = 100;
 
-    /** A change of members waits for the newcomer to have the log. */
-    private static final int CHANGE_MILLIS = 20_000;
+    /** A membership change waits for the new member to catch up with the log. */
+    private static final int RECONFIGURE_TIMEOUT_MILLIS = 20_000;
 
-    private static final int CHANGE_TRIES = 50;
+    private static final int RECONFIGURE_ATTEMPTS = 50;
 
     private final RaftNode node;
     private final RaftProperties properties;
     private final Parameters parameters;
     private final Time time;
-    private Set<String> met;
+    private Set<String> knownPeers;
     private List<RaftPeer> peers;
-    private @Nullable RaftClient before;
+    private @Nullable RaftClient previous;
     private RaftClient client;
     private String leader = "";
     private boolean closed;
 
     /**
-     * @param parameters how links are encrypted
+     * Creates a client for this node alone.
+     *
+     * @param parameters the TLS configuration
      */
     RaftClients(RaftNode node, RaftProperties properties, Parameters parameters, Time time) {
         this.node = node;
@@ -59,48 +61,48 @@ final class RaftClients implements AutoCloseable {
         this.time = time;
         RaftPeer self = RaftNode.peer(node.self());
         this.peers = List.of(self);
-        this.met = names(peers);
+        this.knownPeers = peerKeys(peers);
         this.client = build(peers);
     }
 
-    private static Set<String> names(Collection<RaftPeer> members) {
+    private static Set<String> peerKeys(Collection<RaftPeer> members) {
         return members.stream()
                 .map(peer -> peer.getId() + "@" + peer.getAddress())
                 .collect(Collectors.toCollection(TreeSet::new));
     }
 
-    /** The members are these. */
-    synchronized void meet(Collection<RaftPeer> members) {
-        Set<String> names = names(members);
-        if (closed || members.isEmpty() || names.equals(met)) {
+    /** Replaces the client if the membership has changed. */
+    synchronized void updatePeers(Collection<RaftPeer> members) {
+        Set<String> peerKeys = peerKeys(members);
+        if (closed || members.isEmpty() || peerKeys.equals(knownPeers)) {
             return;
         }
-        met = names;
+        knownPeers = peerKeys;
         peers = List.copyOf(members);
-        renew();
+        replaceClient();
     }
 
-    private void renew() {
-        close(before);
-        before = client;
+    private void replaceClient() {
+        close(previous);
+        previous = client;
         client = build(peers);
     }
 
     /**
-     * A command that was sent through a client failed so. When one command's time was over, Ratis'
-     * client takes no other ever after, and another has to be there in its place.
+     * Handles a failed command. Once one command has timed out, a Ratis client rejects all later
+     * ones and must be replaced.
      *
-     * @return whether this is what happened
+     * @return true if the failure means that the client is unusable
      */
-    synchronized boolean failed(RaftClient with, Throwable failure) {
-        boolean over = ended(failure);
-        if (!closed && over && with.getId().equals(client.getId())) {
-            renew();
+    synchronized boolean replaceIfDead(RaftClient used, Throwable failure) {
+        boolean dead = isClientDead(failure);
+        if (!closed && dead && used.getId().equals(client.getId())) {
+            replaceClient();
         }
-        return over;
+        return dead;
     }
 
-    private static boolean ended(Throwable failure) {
+    private static boolean isClientDead(Throwable failure) {
         for (Throwable t = failure; t != null; t = t.getCause()) {
             if (t instanceof RaftRetryFailureException || t instanceof AlreadyClosedException) {
                 return true;
@@ -109,69 +111,71 @@ final class RaftClients implements AutoCloseable {
         return false;
     }
 
-    /** The one to use now. */
-    synchronized RaftClient now() {
+    synchronized RaftClient current() {
         return client;
     }
 
     /**
-     * The one to use now that this member leads: Ratis' client keeps to the leader it knows until a
-     * call to it fails, and one that is cut off fails late.
+     * Returns a client that targets the given leader. A Ratis client sticks to the leader it knows
+     * until a call fails, and calls to a partitioned leader fail late.
      *
-     * @param leaderId empty if none is known
+     * @param leaderId empty if unknown
      */
-    synchronized RaftClient toward(String leaderId) {
+    synchronized RaftClient forLeader(String leaderId) {
         boolean known = peers.stream().anyMatch(peer -> peer.getId().toString().equals(leaderId));
         if (!closed && known && !leaderId.equals(leader)) {
             leader = leaderId;
-            renew();
+            replaceClient();
         }
         return client;
     }
 
-    /** One for a change of members, which gives up at some time; to be closed after it. */
-    RaftClient forChange(Collection<RaftPeer> members) {
-        RaftProperties patient = new RaftProperties(properties);
+    /**
+     * Creates a client with a long timeout and limited retries, for membership changes. The caller
+     * closes it.
+     */
+    RaftClient newAdminClient(Collection<RaftPeer> members) {
+        RaftProperties adminProperties = new RaftProperties(properties);
         RaftClientConfigKeys.Rpc.setRequestTimeout(
-                patient, RaftSettings.millis(time.stretch(CHANGE_MILLIS)));
-        RetryPolicy some =
+                adminProperties, RaftSettings.millis(time.stretch(RECONFIGURE_TIMEOUT_MILLIS)));
+        RetryPolicy limitedRetries =
                 RetryPolicies.retryUpToMaximumCountWithFixedSleep(
-                        Math.toIntExact(time.stretch(CHANGE_TRIES)),
+                        Math.toIntExact(time.stretch(RECONFIGURE_ATTEMPTS)),
                         RaftSettings.millis(RETRY_MILLIS));
-        return build(patient, List.copyOf(members), some);
+        return build(adminProperties, List.copyOf(members), limitedRetries);
     }
 
     private RaftClient build(List<RaftPeer> members) {
-        return build(properties, members, retryForAWhile());
+        return build(properties, members, boundedRetryPolicy());
     }
 
     /**
-     * Ratis sends again until it is told to stop, whether anybody waits for the reply or not. A
-     * command must not take effect long after its sender was told that it could not be written, nor
-     * once more when nobody remembers its id; and what nobody waits for must not pile up.
+     * Bounds the retries, because Ratis otherwise resends forever, even if no caller is waiting. A
+     * command must not take effect long after its sender saw a failure, or again after its id has
+     * left the deduplication history, and abandoned requests must not pile up.
      */
-    private RetryPolicy retryForAWhile() {
-        RetryPolicy again = RetryPolicies.retryForeverWithSleep(RaftSettings.millis(RETRY_MILLIS));
-        TimeDuration most = RaftSettings.millis(time.stretch(CommandSubmitter.MOST_MILLIS));
+    private RetryPolicy boundedRetryPolicy() {
+        RetryPolicy retry = RetryPolicies.retryForeverWithSleep(RaftSettings.millis(RETRY_MILLIS));
+        TimeDuration timeout = RaftSettings.millis(time.stretch(CommandSubmitter.TIMEOUT_MILLIS));
         return RequestTypeDependentRetryPolicy.newBuilder()
-                .setRetryPolicy(TypeCase.WRITE, again)
-                .setTimeout(TypeCase.WRITE, most)
-                .setRetryPolicy(TypeCase.READ, again)
-                .setTimeout(TypeCase.READ, most)
+                .setRetryPolicy(TypeCase.WRITE, retry)
+                .setTimeout(TypeCase.WRITE, timeout)
+                .setRetryPolicy(TypeCase.READ, retry)
+                .setTimeout(TypeCase.READ, timeout)
                 .build();
     }
 
-    private RaftClient build(RaftProperties with, List<RaftPeer> members, RetryPolicy retry) {
+    private RaftClient build(RaftProperties config, List<RaftPeer> members, RetryPolicy retry) {
         return RaftClient.newBuilder()
-                .setProperties(with)
+                .setProperties(config)
                 .setParameters(parameters)
                 .setRaftGroup(RaftGroup.valueOf(node.group(), members))
-                .setLeaderId(firstAsked(members))
+                .setLeaderId(initialLeader(members))
                 .setRetryPolicy(retry)
                 .build();
     }
 
-    private @Nullable RaftPeerId firstAsked(List<RaftPeer> members) {
+    private @Nullable RaftPeerId initialLeader(List<RaftPeer> members) {
         return members.stream()
                 .map(RaftPeer::getId)
                 .filter(id -> members.size() == 1 || id.toString().equals(leader))
@@ -182,7 +186,7 @@ final class RaftClients implements AutoCloseable {
     @Override
     public synchronized void close() {
         closed = true;
-        close(before);
+        close(previous);
         close(client);
     }
 

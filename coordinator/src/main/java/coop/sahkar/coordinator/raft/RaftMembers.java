@@ -32,41 +32,41 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The coordinators that share a log: who they are, and how one joins, leaves, or takes the lead.
- * Changes are made one member at a time and compared with the members that they were made for, so
- * of two at once one is refused. They wait, so never call them from an event loop.
+ * Raft group membership: lists, adds and removes coordinators, and transfers leadership. Changes
+ * affect one member at a time and use compare-and-set, so one of two concurrent changes is
+ * rejected. These methods block; never call them from an event loop.
  */
 public final class RaftMembers {
     private static final Logger LOG = LoggerFactory.getLogger(RaftMembers.class);
 
-    /** The leader takes no commands meanwhile, so no longer than an election. */
-    private static final int TRANSFER_MILLIS = 2_000;
+    /** The leader accepts no commands during a transfer, so this is no longer than an election. */
+    private static final int TRANSFER_TIMEOUT_MILLIS = 2_000;
 
-    /** Elections that may go otherwise before it is given up. */
-    private static final int TRANSFER_TRIES = 4;
+    /** Transfers are retried, because the election may be won by another member. */
+    private static final int TRANSFER_ATTEMPTS = 4;
 
-    private static final int LOOK_MILLIS = 20;
+    private static final int POLL_MILLIS = 20;
 
-    /** In which every member hears of a change that was made. */
-    private static final int NEWS_MILLIS = 3_000;
+    /** The time within which every member learns of a committed change. */
+    private static final int PROPAGATION_MILLIS = 3_000;
 
-    /** How long a change that is under way is waited for. */
-    private static final int CHANGE_MILLIS = 60_000;
+    /** How long to wait for a change that is in progress. */
+    private static final int RECONFIGURE_TIMEOUT_MILLIS = 60_000;
 
     private final RaftNode node;
     private final RaftServer server;
     private final RaftClients clients;
-    private final Runnable nudge;
+    private final Runnable writeNoOp;
     private final Time realTime;
 
     /**
-     * The group as this coordinator knows it.
+     * The group as this coordinator sees it.
      *
-     * @param groupId names the log
+     * @param groupId the Raft group id
      * @param leaderId empty during an election
-     * @param term number of the leader's term
-     * @param appliedIndex last entry applied here
-     * @param members by id
+     * @param term the current term
+     * @param appliedIndex the last entry applied locally
+     * @param members sorted by id
      */
     public record View(
             UUID groupId, String leaderId, long term, long appliedIndex, List<Member> members) {
@@ -76,39 +76,45 @@ public final class RaftMembers {
     }
 
     /**
-     * One member.
+     * One member of the group.
      *
-     * @param id its id
-     * @param raft where its log is reached, {@code host:port}
-     * @param commitIndex last entry that it is known to have committed; the leader knows best
+     * @param id the coordinator's id
+     * @param raft its Raft address, {@code host:port}
+     * @param commitIndex its last known commit index; most accurate on the leader
      */
     public record Member(String id, String raft, long commitIndex) {}
 
     /**
-     * @param nudge has an entry written that changes nothing
+     * Creates an instance.
+     *
+     * @param writeNoOp writes a no-op entry
      * @param realTime the clock that Ratis runs on
      */
     RaftMembers(
-            RaftNode node, RaftServer server, RaftClients clients, Runnable nudge, Time realTime) {
+            RaftNode node,
+            RaftServer server,
+            RaftClients clients,
+            Runnable writeNoOp,
+            Time realTime) {
         this.node = node;
         this.server = server;
         this.clients = clients;
-        this.nudge = nudge;
+        this.writeNoOp = writeNoOp;
         this.realTime = realTime;
     }
 
-    /** Whether this coordinator is one of them. */
+    /** True if this coordinator is a member. */
     public boolean hasSelf() {
         return peers().stream().anyMatch(peer -> peer.getId().equals(node.peerId()));
     }
 
-    /** The group now. */
+    /** Returns the current state of the group. */
     public View view() {
         RaftServer.Division division = division();
         List<Member> members = new ArrayList<>();
-        for (RaftPeer peer : reached(node, division.getRaftConf())) {
+        for (RaftPeer peer : peersOf(node, division.getRaftConf())) {
             String id = peer.getId().toString();
-            members.add(new Member(id, peer.getAddress(), committed(division, id)));
+            members.add(new Member(id, peer.getAddress(), commitIndexOf(division, id)));
         }
         members.sort(Comparator.comparing(Member::id));
         return new View(
@@ -119,7 +125,7 @@ public final class RaftMembers {
                 members);
     }
 
-    private static long committed(RaftServer.Division division, String id) {
+    private static long commitIndexOf(RaftServer.Division division, String id) {
         return division.getCommitInfos().stream()
                 .filter(info -> info.getServer().getId().toStringUtf8().equals(id))
                 .mapToLong(CommitInfoProto::getCommitIndex)
@@ -128,55 +134,57 @@ public final class RaftMembers {
     }
 
     /**
-     * Takes a member in; returns when it has the log and counts. One that is in already stays.
+     * Adds a member and returns once it has caught up and votes. Does nothing if it is already a
+     * member.
      *
-     * @throws LogUnavailableException in a sentence, when that cannot be
+     * @throws LogUnavailableException if the change fails or the id is in use at another address
      */
-    public void add(RaftNode.Address newcomer) {
-        List<RaftPeer> now = List.copyOf(peers());
-        RaftPeer peer = RaftNode.peer(newcomer);
-        for (RaftPeer known : now) {
+    public void add(RaftNode.Address newMember) {
+        List<RaftPeer> current = List.copyOf(peers());
+        RaftPeer peer = RaftNode.peer(newMember);
+        for (RaftPeer known : current) {
             if (known.getId().equals(peer.getId())) {
                 if (known.getAddress().equals(peer.getAddress())) {
                     return;
                 }
                 throw new LogUnavailableException(
                         "the pool has a coordinator %s already, at %s: choose another --id, or remove that one first"
-                                .formatted(newcomer.id(), known.getAddress()));
+                                .formatted(newMember.id(), known.getAddress()));
             }
         }
-        List<RaftPeer> next = new ArrayList<>(reached(node, division().getRaftConf()));
+        List<RaftPeer> next = new ArrayList<>(peersOf(node, division().getRaftConf()));
         next.add(peer);
-        change(now, next);
+        reconfigure(current, next);
     }
 
     /**
-     * Removes a member; if it leads, another takes the lead before. One that is none is no error.
+     * Removes a member, first transferring leadership if it is the leader. Does nothing if it is
+     * not a member.
      *
-     * @throws LogUnavailableException in a sentence, when that cannot be
+     * @throws LogUnavailableException if the change fails or it is the only member
      */
     public void remove(String id) {
-        List<RaftPeer> now = List.copyOf(peers());
+        List<RaftPeer> current = List.copyOf(peers());
         List<RaftPeer> next =
-                now.stream().filter(peer -> !peer.getId().toString().equals(id)).toList();
-        if (next.size() == now.size()) {
+                current.stream().filter(peer -> !peer.getId().toString().equals(id)).toList();
+        if (next.size() == current.size()) {
             return;
         }
         if (next.isEmpty()) {
             throw new LogUnavailableException(
                     "%s is the only coordinator: end it instead of removing it".formatted(id));
         }
-        handOver(id);
-        change(now, next);
+        moveLeadershipFrom(id);
+        reconfigure(current, next);
     }
 
-    /** While it leads, another takes the lead, whoever has most of the log first. */
-    private void handOver(String from) {
-        for (int tries = 1; view().leaderId().equals(from); tries++) {
+    /** Transfers leadership away from a member, preferring the most up-to-date follower. */
+    private void moveLeadershipFrom(String from) {
+        for (int attempt = 1; view().leaderId().equals(from); attempt++) {
             try {
-                transfer("");
+                transferLeadership("");
             } catch (LogUnavailableException e) {
-                if (tries >= TRANSFER_TRIES) {
+                if (attempt >= TRANSFER_ATTEMPTS) {
                     throw e;
                 }
                 LOG.info("coordinator {} leads on for now: {}", from, e.getMessage());
@@ -187,13 +195,13 @@ public final class RaftMembers {
     /**
      * Makes another member the leader.
      *
-     * @param id which one; empty for any that does not lead
-     * @throws LogUnavailableException in a sentence, when that cannot be
+     * @param id the new leader; empty for any follower
+     * @throws LogUnavailableException if the transfer fails
      */
-    public void transfer(String id) {
+    public void transferLeadership(String id) {
         View view = view();
         String leader = view.leaderId();
-        RaftPeerId to =
+        RaftPeerId target =
                 view.members().stream()
                         .filter(member ->
                                 id.isEmpty() ? !member.id().equals(leader) : member.id().equals(id))
@@ -204,21 +212,23 @@ public final class RaftMembers {
                                         id.isEmpty()
                                                 ? "there is no other coordinator to lead"
                                                 : "no coordinator is called " + id));
-        if (to.toString().equals(leader)) {
+        if (target.toString().equals(leader)) {
             return;
         }
-        try (RaftClient client = clients.forChange(reached(node, division().getRaftConf()))) {
-            check(client.admin().transferLeadership(to, realTime.stretch(TRANSFER_MILLIS)));
+        try (RaftClient client = clients.newAdminClient(peersOf(node, division().getRaftConf()))) {
+            check(
+                    client.admin()
+                            .transferLeadership(target, realTime.stretch(TRANSFER_TIMEOUT_MILLIS)));
         } catch (IOException e) {
-            throw failed("the lead could not be handed over", e);
+            throw unavailable("the lead could not be handed over", e);
         }
-        awaitLeader(to.toString());
+        awaitLeader(target.toString());
     }
 
     /**
-     * Transfers leadership before a shutdown, if the members that stay can form a quorum. Ratis
+     * Transfers leadership before a shutdown, if the remaining members can form a quorum. Ratis
      * ignores closed connections: followers notice a stopped leader only by their election timeout.
-     * This is best effort and delays the shutdown, so its timeouts are not stretched.
+     * This is best effort and delays the shutdown, so its timeouts are not scaled.
      */
     void resign() {
         try {
@@ -234,7 +244,7 @@ public final class RaftMembers {
                         Collections.max(
                                 running,
                                 Comparator.comparingLong(
-                                        peer -> committed(division, peer.getId().toString())));
+                                        peer -> commitIndexOf(division, peer.getId().toString())));
                 check(
                         server.transferLeadership(
                                 new TransferLeadershipRequest(
@@ -243,7 +253,7 @@ public final class RaftMembers {
                                         node.group(),
                                         0,
                                         successor.getId(),
-                                        TRANSFER_MILLIS)));
+                                        TRANSFER_TIMEOUT_MILLIS)));
             }
         } catch (IOException | LogUnavailableException e) {
             LOG.info("leadership was not transferred before the shutdown: {}", e.getMessage());
@@ -252,7 +262,7 @@ public final class RaftMembers {
 
     private static boolean acceptsConnections(RaftPeer peer) {
         try (Socket socket = new Socket()) {
-            socket.connect(NetUtils.createSocketAddr(peer.getAddress()), TRANSFER_MILLIS);
+            socket.connect(NetUtils.createSocketAddr(peer.getAddress()), TRANSFER_TIMEOUT_MILLIS);
             return true;
         } catch (IOException _) {
             return false;
@@ -260,78 +270,80 @@ public final class RaftMembers {
     }
 
     private void awaitLeader(String id) {
-        long end =
+        long deadline =
                 realTime.nanoTime()
-                        + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(TRANSFER_MILLIS));
+                        + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(TRANSFER_TIMEOUT_MILLIS));
         while (!view().leaderId().equals(id)) {
-            if (realTime.nanoTime() > end) {
+            if (realTime.nanoTime() > deadline) {
                 throw new LogUnavailableException(
                         id
                                 + " was asked to lead and does not yet; 'sahkar coordinator status' says who does, and it may be asked again");
             }
-            realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+            realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
         }
     }
 
-    private void change(List<RaftPeer> now, List<RaftPeer> next) {
-        Arguments wanted =
+    private void reconfigure(List<RaftPeer> current, List<RaftPeer> next) {
+        Arguments request =
                 Arguments.newBuilder()
-                        .setServersInCurrentConf(now)
+                        .setServersInCurrentConf(current)
                         .setServersInNewConf(next)
                         .setMode(Mode.COMPARE_AND_SET)
                         .build();
-        long end =
+        long deadline =
                 realTime.nanoTime()
-                        + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(CHANGE_MILLIS));
-        try (NoOpWriter _ = new NoOpWriter(nudge)) {
-            while (!changed(wanted, end) && !are(next)) {
-                realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+                        + TimeUnit.MILLISECONDS.toNanos(
+                                realTime.stretch(RECONFIGURE_TIMEOUT_MILLIS));
+        try (NoOpWriter _ = new NoOpWriter(writeNoOp)) {
+            while (!tryReconfigure(request, deadline) && !hasMembers(next)) {
+                realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
             }
         }
     }
 
-    /** Whether the members are these, and no change is under way, as far as is known here. */
-    private boolean are(Collection<RaftPeer> members) {
-        RaftConfiguration known = division().getRaftConf();
-        return known.getPreviousPeers().isEmpty()
-                && ids(known.getCurrentPeers()).equals(ids(members));
+    /** True if the local configuration has exactly these members and no change is in progress. */
+    private boolean hasMembers(Collection<RaftPeer> members) {
+        RaftConfiguration config = division().getRaftConf();
+        return config.getPreviousPeers().isEmpty()
+                && ids(config.getCurrentPeers()).equals(ids(members));
     }
 
-    /** The same as soon as this coordinator has heard of what the leader knows. */
-    private boolean soonAre(Collection<RaftPeer> members) {
-        long end =
-                realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(NEWS_MILLIS));
-        while (!are(members)) {
-            if (realTime.nanoTime() - end > 0) {
+    /** Waits briefly for the local configuration to show these members; false on timeout. */
+    private boolean awaitMembers(Collection<RaftPeer> members) {
+        long deadline =
+                realTime.nanoTime()
+                        + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(PROPAGATION_MILLIS));
+        while (!hasMembers(members)) {
+            if (realTime.nanoTime() - deadline > 0) {
                 return false;
             }
-            realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+            realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
         }
         return true;
     }
 
     /**
-     * Asks for a change.
+     * Requests a membership change. A client that timed out retries and is then rejected because of
+     * its own change, which is either in progress or done.
      *
-     * @return whether it is made; if not, one is under way, or nobody leads. A client that was not
-     *     answered in time asks again, and is refused for its own change: that is under way, or was
-     *     made
+     * @return true if the change is committed; false if a change is in progress or there is no
+     *     leader
      */
-    private boolean changed(Arguments wanted, long endNanos) {
-        try (RaftClient client = clients.forChange(reached(node, division().getRaftConf()))) {
-            check(client.admin().setConfiguration(wanted));
+    private boolean tryReconfigure(Arguments request, long deadlineNanos) {
+        try (RaftClient client = clients.newAdminClient(peersOf(node, division().getRaftConf()))) {
+            check(client.admin().setConfiguration(request));
             return true;
         } catch (IOException e) {
-            boolean later =
-                    root(e) instanceof ReconfigurationInProgressException
-                            || root(e) instanceof RaftRetryFailureException;
-            if (later && realTime.nanoTime() - endNanos < 0) {
+            boolean retryable =
+                    rootCause(e) instanceof ReconfigurationInProgressException
+                            || rootCause(e) instanceof RaftRetryFailureException;
+            if (retryable && realTime.nanoTime() - deadlineNanos < 0) {
                 return false;
             }
-            if (soonAre(wanted.getServersInNewConf())) {
+            if (awaitMembers(request.getServersInNewConf())) {
                 return true;
             }
-            throw failed("the coordinators could not be changed", e);
+            throw unavailable("the coordinators could not be changed", e);
         }
     }
 
@@ -345,25 +357,28 @@ public final class RaftMembers {
         }
     }
 
-    private static Throwable root(Throwable why) {
-        Throwable root = why;
+    private static Throwable rootCause(Throwable cause) {
+        Throwable root = cause;
         while (root.getCause() != null) {
             root = root.getCause();
         }
         return root;
     }
 
-    private static LogUnavailableException failed(String what, IOException why) {
-        Throwable root = root(why);
+    private static LogUnavailableException unavailable(String message, IOException cause) {
+        Throwable root = rootCause(cause);
         return new LogUnavailableException(
                 "%s (%s: %s); see who is a member now, and try again"
-                        .formatted(what, root.getClass().getSimpleName(), root.getMessage()),
-                why);
+                        .formatted(message, root.getClass().getSimpleName(), root.getMessage()),
+                cause);
     }
 
-    /** The members where they are reached: one that is alone may have come back elsewhere. */
-    static List<RaftPeer> reached(RaftNode node, RaftConfiguration known) {
-        return known.getCurrentPeers().stream()
+    /**
+     * Returns the members with this node's current address; a sole member may have restarted at a
+     * new one.
+     */
+    static List<RaftPeer> peersOf(RaftNode node, RaftConfiguration config) {
+        return config.getCurrentPeers().stream()
                 .map(peer -> peer.getId().equals(node.peerId()) ? RaftNode.peer(node.self()) : peer)
                 .toList();
     }

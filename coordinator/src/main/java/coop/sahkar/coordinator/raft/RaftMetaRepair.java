@@ -13,63 +13,63 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The file in which Ratis keeps its term and whom it voted for. On a full disk Ratis replaces it by
- * an empty one, and then refuses to start. Nothing else is lost, and it is mended here: no term
- * before may be voted in again, so the log goes on in one that lies beyond all of them. Others
- * follow, as they follow any newer term.
+ * Repairs the file in which Ratis stores its term and vote. On a full disk Ratis replaces it with
+ * an empty file and then refuses to start. Nothing else is lost. Because the node must not vote
+ * twice in any earlier term, the repair sets a term far beyond all of them, which peers adopt like
+ * any newer term.
  */
 final class RaftMetaRepair {
     private static final Logger LOG = LoggerFactory.getLogger(RaftMetaRepair.class);
     private static final String FOLDER = "current";
     private static final String NAME = "raft-meta";
 
-    /** Says in which term it went on when it was mended the last time. */
-    private static final String MENDED = "raft-meta.mended";
+    /** Records the term set by the last repair. */
+    private static final String REPAIR_MARKER = "raft-meta.mended";
 
     private static final Pattern TERM = Pattern.compile("^term=(\\d+)$", Pattern.MULTILINE);
     private static final Pattern SNAPSHOT = Pattern.compile("snapshot\\.(\\d+)_\\d+");
 
-    /** Elections there will never be between two snapshots. */
-    private static final long BEYOND = 1L << 40;
+    /** More elections than can ever happen between two snapshots. */
+    private static final long TERM_JUMP = 1L << 40;
 
     private RaftMetaRepair() {}
 
     /**
-     * Mends the file if it needs it.
+     * Repairs the file if it has no term.
      *
-     * @param directory of the log, absent if it was never opened
+     * @param directory the log directory; absent if the log was never opened
      */
-    static void mend(Path directory, RaftNode node) throws IOException {
+    static void repairIfNeeded(Path directory, RaftNode node) throws IOException {
         Path group = directory.resolve(node.group().getUuid().toString());
         Path file = group.resolve(FOLDER).resolve(NAME);
         if (!Files.exists(file) || TERM.matcher(Files.readString(file)).find()) {
             return;
         }
-        if (names(group.resolve(FOLDER)).stream().noneMatch(name -> name.startsWith("log_"))
-                && names(group.resolve("sm")).isEmpty()) {
-            Files.delete(file); // the log was never begun
+        if (fileNames(group.resolve(FOLDER)).stream().noneMatch(name -> name.startsWith("log_"))
+                && fileNames(group.resolve("sm")).isEmpty()) {
+            Files.delete(file); // The log was never initialized.
             return;
         }
-        long term = lastKnownTerm(group) + BEYOND;
-        write(group.resolve(FOLDER).resolve(MENDED), "term=" + term + "\n");
+        long term = lastKnownTerm(group) + TERM_JUMP;
+        write(group.resolve(FOLDER).resolve(REPAIR_MARKER), "term=" + term + "\n");
         write(file, "term=" + term + "\nvotedFor=" + node.self().id() + "\n");
         LOG.warn("{} was left empty by a full disk; the log goes on in term {}", file, term);
     }
 
     private static long lastKnownTerm(Path group) throws IOException {
         long last = 0;
-        for (String name : names(group.resolve("sm"))) {
+        for (String name : fileNames(group.resolve("sm"))) {
             Matcher snapshot = SNAPSHOT.matcher(name);
             if (snapshot.lookingAt()) {
                 last = Math.max(last, Long.parseLong(snapshot.group(1)));
             }
         }
-        Path mended = group.resolve(FOLDER).resolve(MENDED);
-        Matcher before = TERM.matcher(Files.exists(mended) ? Files.readString(mended) : "");
-        return before.find() ? Math.max(last, Long.parseLong(before.group(1))) : last;
+        Path marker = group.resolve(FOLDER).resolve(REPAIR_MARKER);
+        Matcher previous = TERM.matcher(Files.exists(marker) ? Files.readString(marker) : "");
+        return previous.find() ? Math.max(last, Long.parseLong(previous.group(1))) : last;
     }
 
-    private static List<String> names(Path folder) throws IOException {
+    private static List<String> fileNames(Path folder) throws IOException {
         if (!Files.exists(folder)) {
             return List.of();
         }

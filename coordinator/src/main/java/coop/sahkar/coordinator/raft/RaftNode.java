@@ -9,38 +9,39 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 
 /**
- * A coordinator's place among those that share a log. What the log's own directory says of the
- * members goes before what is said here.
+ * A coordinator's identity in its Raft group. A configuration stored in the log directory takes
+ * precedence over the members given here.
  *
- * @param groupId names the log
+ * @param groupId the Raft group id
  * @param self this coordinator
- * @param founders who begins a new log, itself included; empty for one that joins
- * @param alone whether it is taken to be the only member, which need not wait for others
+ * @param initialMembers the members that bootstrap a new group, including this one; empty when
+ *     joining
+ * @param alone whether it is assumed to be the only member and need not wait for others
  */
-public record RaftNode(UUID groupId, Address self, List<Address> founders, boolean alone) {
-    private static final String POOL = "sahkar pool";
+public record RaftNode(UUID groupId, Address self, List<Address> initialMembers, boolean alone) {
+    private static final String DEFAULT_GROUP_NAME = "sahkar pool";
 
-    /** Names the log of pools that have not drawn a name of their own. */
-    public static final UUID UNNAMED =
-            UUID.nameUUIDFromBytes(POOL.getBytes(StandardCharsets.US_ASCII));
+    /** The group id of pools that have not generated their own. */
+    public static final UUID DEFAULT_GROUP_ID =
+            UUID.nameUUIDFromBytes(DEFAULT_GROUP_NAME.getBytes(StandardCharsets.US_ASCII));
 
     /**
-     * Where a coordinator's log is reached.
+     * A coordinator's Raft address.
      *
      * @param id the coordinator's id
      * @param host its host
-     * @param port its port
+     * @param port its Raft port
      */
     public record Address(String id, String host, int port) {
-        /** {@code host:port}. */
+        /** Returns {@code host:port}. */
         public String endpoint() {
             return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
         }
     }
 
     public RaftNode {
-        founders = List.copyOf(founders);
-        if (!founders.isEmpty() && !founders.contains(self)) {
+        initialMembers = List.copyOf(initialMembers);
+        if (!initialMembers.isEmpty() && !initialMembers.contains(self)) {
             throw new IllegalArgumentException(
                     "the list of coordinators must hold this one, %s at %s"
                             .formatted(self.id(), self.endpoint()));
@@ -55,8 +56,8 @@ public record RaftNode(UUID groupId, Address self, List<Address> founders, boole
         return RaftGroupId.valueOf(groupId);
     }
 
-    RaftGroup foundersGroup() {
-        return RaftGroup.valueOf(group(), founders.stream().map(RaftNode::peer).toList());
+    RaftGroup initialGroup() {
+        return RaftGroup.valueOf(group(), initialMembers.stream().map(RaftNode::peer).toList());
     }
 
     static RaftPeer peer(Address address) {

@@ -13,9 +13,9 @@ import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * How Ratis is set up, and every place where its defaults do not fit: reads that are not
- * linearizable, no snapshots, messages too small for a manifest, elections too eager for links
- * beyond a LAN, and a pause of the process that ends it.
+ * The Ratis configuration. It overrides the defaults that do not fit: non-linearizable reads, no
+ * snapshots, a message size too small for a manifest, election timeouts too short for a WAN, and
+ * shutdown after a process pause.
  */
 final class RaftSettings {
     private static final int ENVELOPE_BYTES = 1024 * 1024;
@@ -23,15 +23,15 @@ final class RaftSettings {
     private static final int SEGMENT_BYTES = 32 * 1024 * 1024;
     private static final int QUEUE_BYTES = 64 * 1024 * 1024;
 
-    /** Log entries, of which about every second is a command, between two snapshots. */
+    /** Log entries between snapshots; about every second entry is a command. */
     static final int SNAPSHOT_EVERY_ENTRIES = 1024;
 
     private static final int SNAPSHOTS_KEPT = 2;
 
-    /** The shortest silence of a leader after which another is elected; the longest is twice it. */
-    private static final int ELECTION_LEAST_MILLIS = 400;
+    /** The lower bound of the election timeout; the upper bound is twice this. */
+    private static final int MIN_ELECTION_TIMEOUT_MILLIS = 400;
 
-    private static final int REQUEST_MILLIS = 3_000;
+    private static final int REQUEST_TIMEOUT_MILLIS = 3_000;
     private static final int SLOWNESS_MINUTES = 10;
 
     private RaftSettings() {}
@@ -44,9 +44,9 @@ final class RaftSettings {
         GrpcConfigKeys.Server.setHost(p, node.self().host());
         GrpcConfigKeys.Server.setPort(p, node.self().port());
         GrpcConfigKeys.setMessageSizeMax(p, size(2 * MAX_COMMAND_BYTES));
-        elections(p, node.alone(), time);
-        log(p);
-        snapshots(p);
+        configureElections(p, node.alone(), time);
+        configureLog(p);
+        configureSnapshots(p);
         RaftServerConfigKeys.Read.setOption(p, RaftServerConfigKeys.Read.Option.LINEARIZABLE);
         RaftServerConfigKeys.Read.setLeaderLeaseEnabled(p, false);
         RaftServerConfigKeys.Read.setTimeout(
@@ -55,35 +55,35 @@ final class RaftSettings {
         RaftServerConfigKeys.RetryCache.setExpiryTime(
                 p,
                 RaftServerConfigKeys.RetryCache.EXPIRY_TIME_DEFAULT.multiply(time.timeoutFactor()));
-        RaftClientConfigKeys.Rpc.setRequestTimeout(p, millis(time.stretch(REQUEST_MILLIS)));
+        RaftClientConfigKeys.Rpc.setRequestTimeout(p, millis(time.stretch(REQUEST_TIMEOUT_MILLIS)));
         return p;
     }
 
     /**
-     * A leader is missed after 0.4 to 0.8 s of silence, of which it is heard every 0.2 s: short
-     * enough for a new one within 2 s, also where the first who asks for votes is told that others
-     * have heard of the leader a moment ago, and asks once more; long enough for links between
-     * cities and a pause for garbage collection. All members go by the same numbers, also one that
-     * is alone as yet; that one only has nobody to wait for when it starts.
+     * Sets an election timeout of 0.4 to 0.8 s, with heartbeats every 0.2 s. That is short enough
+     * for a new leader within 2 s, even if the first candidate is rejected by peers that recently
+     * heard from the leader and must retry, and long enough for links between cities and for GC
+     * pauses. All members use the same values; a sole member only starts its first election sooner.
      *
-     * <p>The timeout factor stretches only the upper bound. Ratis sends heartbeats at half of the
-     * lower bound, so stretching that would delay returning followers and make members with a
-     * smaller factor suspect a healthy leader. The upper bound decides when a leader without
-     * replies steps down, and a follower draws each timeout uniformly between the two.
+     * <p>The timeout factor scales only the upper bound. Ratis sends heartbeats at half of the
+     * lower bound, so scaling that would delay returning followers and make members with a smaller
+     * factor suspect a healthy leader. The upper bound decides when a leader without replies steps
+     * down, and a follower picks each timeout uniformly between the two.
      */
-    private static void elections(RaftProperties p, boolean alone, Time time) {
-        RaftServerConfigKeys.Rpc.setTimeoutMin(p, millis(ELECTION_LEAST_MILLIS));
-        RaftServerConfigKeys.Rpc.setTimeoutMax(p, millis(time.stretch(2 * ELECTION_LEAST_MILLIS)));
+    private static void configureElections(RaftProperties p, boolean alone, Time time) {
+        RaftServerConfigKeys.Rpc.setTimeoutMin(p, millis(MIN_ELECTION_TIMEOUT_MILLIS));
+        RaftServerConfigKeys.Rpc.setTimeoutMax(
+                p, millis(time.stretch(2 * MIN_ELECTION_TIMEOUT_MILLIS)));
         RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMin(p, millis(alone ? 10 : 300));
         RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(p, millis(alone ? 30 : 900));
-        RaftServerConfigKeys.Rpc.setRequestTimeout(p, millis(time.stretch(REQUEST_MILLIS)));
+        RaftServerConfigKeys.Rpc.setRequestTimeout(p, millis(time.stretch(REQUEST_TIMEOUT_MILLIS)));
         RaftServerConfigKeys.Rpc.setSlownessTimeout(
                 p, TimeDuration.valueOf(time.stretch(SLOWNESS_MINUTES), TimeUnit.MINUTES));
         RaftServerConfigKeys.LeaderElection.setLeaderStepDownWaitTime(
                 p, TimeDuration.valueOf(10, TimeUnit.SECONDS));
     }
 
-    private static void log(RaftProperties p) {
+    private static void configureLog(RaftProperties p) {
         RaftServerConfigKeys.Log.setSegmentSizeMax(p, size(SEGMENT_BYTES));
         RaftServerConfigKeys.Log.setPreallocatedSize(p, size(ENVELOPE_BYTES));
         RaftServerConfigKeys.Log.setWriteBufferSize(p, size(MAX_COMMAND_BYTES + ENVELOPE_BYTES));
@@ -96,7 +96,7 @@ final class RaftSettings {
         RaftServerConfigKeys.Write.setByteLimit(p, size(QUEUE_BYTES));
     }
 
-    private static void snapshots(RaftProperties p) {
+    private static void configureSnapshots(RaftProperties p) {
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(p, true);
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(p, SNAPSHOT_EVERY_ENTRIES);
         RaftServerConfigKeys.Snapshot.setRetentionFileNum(p, SNAPSHOTS_KEPT);

@@ -15,35 +15,38 @@ import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslContext;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslContextBuilder;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
 
-/** Encrypts the log's links: only coordinators of the co-operative speak there. */
+/** Configures mutual TLS for Raft connections, so that only the pool's coordinators can connect. */
 final class RaftTls {
     private RaftTls() {}
 
     static Parameters parameters(Transport transport, Time time) {
         Parameters parameters = new Parameters();
-        transport.tls().ifPresent(tls -> encrypt(parameters, tls, time));
+        transport.tls().ifPresent(tls -> configureTls(parameters, tls, time));
         return parameters;
     }
 
-    private static void encrypt(Parameters parameters, NodeTls tls, Time time) {
-        GrpcTlsConfig both =
+    private static void configureTls(Parameters parameters, NodeTls tls, Time time) {
+        GrpcTlsConfig config =
                 new GrpcTlsConfig(tls.keyManager(), tls.trust(PeerRule.COORDINATOR), true);
-        GrpcConfigKeys.TLS.setConf(parameters, both);
-        GrpcConfigKeys.Server.setTlsConf(parameters, both);
-        GrpcConfigKeys.Client.setTlsConf(parameters, both);
-        GrpcConfigKeys.Admin.setTlsConf(parameters, both);
-        SslContext serving = serving(tls);
+        GrpcConfigKeys.TLS.setConf(parameters, config);
+        GrpcConfigKeys.Server.setTlsConf(parameters, config);
+        GrpcConfigKeys.Client.setTlsConf(parameters, config);
+        GrpcConfigKeys.Admin.setTlsConf(parameters, config);
+        SslContext serverContext = serverContext(tls);
         GrpcConfigKeys.Server.setServicesCustomizer(
                 parameters,
                 (builder, _) ->
-                        builder.sslContext(serving)
+                        builder.sslContext(serverContext)
                                 .handshakeTimeout(
                                         time.stretch(NodeTls.HANDSHAKE_MILLIS),
                                         TimeUnit.MILLISECONDS));
     }
 
-    /** Ratis itself would take older protocols, and waits for handshakes for minutes. */
-    private static SslContext serving(NodeTls tls) {
+    /**
+     * Builds a strict server context: Ratis' own accepts older protocols and waits minutes for a
+     * handshake.
+     */
+    private static SslContext serverContext(NodeTls tls) {
         try {
             return GrpcSslContexts.configure(
                             SslContextBuilder.forServer(tls.keyManager())

@@ -39,30 +39,30 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The replicated log on Apache Ratis: one node or several, the same code.
+ * The replicated log on Apache Ratis, for one node or several.
  *
- * <p>Ratis runs on the system clock, so every wait for it does too, stretched by the timeout
- * factor. Only the age of the state follows the injected clock.
+ * <p>Ratis runs on the system clock, so every wait for it does too, scaled by the timeout factor.
+ * Only the age of the state follows the injected clock.
  */
 public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RatisLog.class);
 
-    private static final String DISMISSED =
+    private static final String REMOVED_MESSAGE =
             "this coordinator was removed from the pool: start it with an empty data folder to join again";
-    private static final int READ_MILLIS = 3_000;
-    private static final int LOOK_MILLIS = 10;
-    private static final int PROBE_MILLIS = 2_000;
+    private static final int READ_TIMEOUT_MILLIS = 3_000;
+    private static final int POLL_MILLIS = 10;
+    private static final int DISK_PROBE_INTERVAL_MILLIS = 2_000;
 
     private final RaftNode node;
     private final Path directory;
     private final RaftServer server;
     private final PoolStateMachine machine;
     private final RaftClients clients;
-    private final CommandSubmitter proposals;
+    private final CommandSubmitter submitter;
     private final Supplier<CommandId> ids;
     private final CompletableFuture<LogBrokenException> failure = new CompletableFuture<>();
-    private final ReadBarriers barriers = new ReadBarriers(this::barrier);
-    private final StalenessTracker freshness;
+    private final ReadBarriers barriers = new ReadBarriers(this::writeBarrier);
+    private final StalenessTracker staleness;
     private final Time time;
     private final Time realTime;
     private volatile boolean closing;
@@ -79,22 +79,22 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         this.node = node;
         this.time = time;
         this.realTime = Time.system(time.timeoutFactor());
-        this.freshness = new StalenessTracker(this::ask, time);
+        this.staleness = new StalenessTracker(this::checkQuorum, time);
         this.directory = directory;
         this.server = server;
         this.machine = machine;
         this.ids = ids;
         this.clients = new RaftClients(node, properties, parameters, time);
-        this.proposals = new CommandSubmitter(clients, machine, failure, this::leaderId, realTime);
-        machine.onMembers(this::meetMembers);
-        meetMembers();
+        this.submitter = new CommandSubmitter(clients, machine, failure, this::leaderId, realTime);
+        machine.onMembershipChange(this::refreshPeers);
+        refreshPeers();
         var _ =
                 machine.broken()
                         .thenAccept(cause -> {
                             if (!closing) {
                                 failure.complete(
-                                        machine.dismissed().isDone()
-                                                ? new LogBrokenException(DISMISSED, cause)
+                                        machine.removed().isDone()
+                                                ? new LogBrokenException(REMOVED_MESSAGE, cause)
                                                 : unwritable(directory, cause));
                             }
                         });
@@ -110,19 +110,19 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         return new LogBrokenException(
                 ("the log in %s cannot be written (%s): see that there is room on its "
                                 + "disk, then start this coordinator again")
-                        .formatted(directory, rootOf(cause)),
+                        .formatted(directory, rootMessage(cause)),
                 cause);
     }
 
     /**
      * Starts this coordinator's node and waits until it has applied everything committed so far.
      *
-     * @param node its place among the coordinators
-     * @param directory where log and snapshots live; made if absent
-     * @param ids draws command ids
+     * @param node its identity in the Raft group
+     * @param directory holds the log and snapshots; created if absent
+     * @param ids generates command ids
      * @param timeoutMillis how long to wait for a leader
-     * @param transport how coordinators speak with each other
-     * @throws LogUnavailableException in a sentence, when it cannot
+     * @param transport TLS or plaintext between coordinators
+     * @throws LogUnavailableException if the node cannot start or catch up
      */
     public static RatisLog start(
             RaftNode node,
@@ -142,11 +142,11 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     }
 
     /**
-     * Starts this coordinator's node and does not wait for others: one that is to join is not among
-     * them yet.
+     * Starts this coordinator's node without waiting for a quorum, as a joining node must, since it
+     * is not a member yet.
      *
-     * @param transport how coordinators speak with each other
-     * @throws LogUnavailableException in a sentence, when it cannot
+     * @param transport TLS or plaintext between coordinators
+     * @throws LogUnavailableException if the node cannot start
      */
     public static RatisLog open(
             RaftNode node,
@@ -162,24 +162,24 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             Path directory,
             Supplier<CommandId> ids,
             Transport transport,
-            PoolState first,
+            PoolState initialState,
             Time time) {
         RaftProperties properties = RaftSettings.of(node, directory.toFile(), time);
         Parameters parameters = RaftTls.parameters(transport, time);
-        PoolStateMachine machine = new PoolStateMachine(first);
-        RaftServer server = serve(node, directory.toFile(), properties, parameters, machine);
+        PoolStateMachine machine = new PoolStateMachine(initialState);
+        RaftServer server = startServer(node, directory.toFile(), properties, parameters, machine);
         RatisLog log =
                 new RatisLog(node, server, machine, directory, properties, parameters, ids, time);
-        log.freshness.start();
+        log.staleness.start();
         return log;
     }
 
     /**
-     * Makes a log of one member that begins with a state: a snapshot of it, and no entries before,
-     * so that whoever joins later is sent the snapshot.
+     * Creates a single-member log from a state. It consists of a snapshot with no earlier entries,
+     * so that members who join later receive the snapshot.
      *
      * @param directory empty or absent
-     * @throws LogUnavailableException in a sentence, when it cannot
+     * @throws LogUnavailableException if the log cannot be created or verified
      */
     public static void restore(
             RaftNode node,
@@ -189,13 +189,14 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             int timeoutMillis,
             Time time)
             throws IOException {
-        RatisLog begun = open(node, directory, ids, Transport.OPEN, state, time);
-        try (begun) {
-            begun.catchUp(timeoutMillis);
-            begun.awaitFirstEntry(timeoutMillis);
+        RatisLog bootstrap = open(node, directory, ids, Transport.OPEN, state, time);
+        try (bootstrap) {
+            bootstrap.catchUp(timeoutMillis);
+            bootstrap.awaitFirstEntry(timeoutMillis);
         }
-        if (begun.machine.getLatestSnapshot() == null) {
-            begun.machine.takeSnapshot(); // Ratis leaves it out when its end overtakes it
+        if (bootstrap.machine.getLatestSnapshot() == null) {
+            bootstrap.machine
+                    .takeSnapshot(); // Ratis skips the final snapshot if shutdown wins the race.
         }
         try (Stream<Path> files = Files.walk(directory)) {
             for (Path segment : files.filter(RatisLog::isSegment).toList()) {
@@ -211,7 +212,10 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         }
     }
 
-    /** A snapshot needs an entry that it comes behind; reads are answered a moment before. */
+    /**
+     * Waits for the first applied entry, which a snapshot needs. Reads can succeed slightly
+     * earlier.
+     */
     private void awaitFirstEntry(int timeoutMillis) {
         long deadline =
                 realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(time.stretch(timeoutMillis));
@@ -219,7 +223,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             if (realTime.nanoTime() > deadline) {
                 throw new LogUnavailableException("the new log was not begun: try again");
             }
-            realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+            realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
         }
     }
 
@@ -227,37 +231,38 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         return file.getFileName().toString().startsWith("log_");
     }
 
-    /** Speaks to the members there are now; they may have changed. */
-    private void meetMembers() {
+    /** Updates the clients with the current membership. */
+    private void refreshPeers() {
         try {
             RaftServer.Division division = server.getDivision(node.group());
-            clients.meet(RaftMembers.reached(node, division.getRaftConf()));
+            clients.updatePeers(RaftMembers.peersOf(node, division.getRaftConf()));
         } catch (IOException | RuntimeException e) {
             LOG.debug("the members are not known yet", e);
         }
     }
 
-    /** The coordinators that share this log. */
+    /** Returns the membership operations of this Raft group. */
     public RaftMembers members() {
         return new RaftMembers(node, server, clients, this::latest, realTime);
     }
 
-    private static RaftServer serve(
+    private static RaftServer startServer(
             RaftNode node,
             File directory,
             RaftProperties properties,
             Parameters parameters,
             PoolStateMachine machine) {
-        // Ratis ends the process when its port is taken or its log breaks; others live in it too.
+        // Ratis calls System.exit if its port is taken or its log fails, but it shares this
+        // process.
         ExitUtils.disableSystemExit();
-        refuseTakenPort(node);
+        requireFreePort(node);
         RaftServer server = null;
         try {
-            RaftMetaRepair.mend(directory.toPath(), node);
+            RaftMetaRepair.repairIfNeeded(directory.toPath(), node);
             server =
                     RaftServer.newBuilder()
                             .setServerId(node.peerId())
-                            .setGroup(node.foundersGroup())
+                            .setGroup(node.initialGroup())
                             .setProperties(properties)
                             .setParameters(parameters)
                             .setOption(RaftStorage.StartupOption.RECOVER)
@@ -267,23 +272,23 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             return server;
         } catch (IOException | RuntimeException e) {
             closeQuietly(server);
-            refuseUnwritable(directory.toPath());
+            requireWritable(directory.toPath());
             throw new LogUnavailableException(
                     ("the log in %s cannot be opened (%s): put back a copy of the directory, "
                                     + "or start with an empty one")
-                            .formatted(directory, rootOf(e)),
+                            .formatted(directory, rootMessage(e)),
                     e);
         }
     }
 
-    private static void refuseUnwritable(Path directory) {
-        WriteProbe.refusal(directory)
+    private static void requireWritable(Path directory) {
+        WriteProbe.writeError(directory)
                 .ifPresent(cause -> {
                     throw unwritable(directory, cause);
                 });
     }
 
-    private static void refuseTakenPort(RaftNode node) {
+    private static void requireFreePort(RaftNode node) {
         RaftNode.Address self = node.self();
         try {
             PortProbe.check(new InetSocketAddress(self.host(), self.port()));
@@ -296,7 +301,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         }
     }
 
-    private static String rootOf(Throwable failure) {
+    private static String rootMessage(Throwable failure) {
         Throwable root = failure;
         while (root.getCause() != null) {
             root = root.getCause();
@@ -315,100 +320,102 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     }
 
     /**
-     * Waits until what was committed so far is applied here: Ratis' own read of this member answers
-     * then. In the second after another leader was elected it may miss the newest; see {@link
+     * Waits until everything committed so far is applied locally, using a Ratis read on this
+     * member. In the second after a leader change it may miss the newest entries; see {@link
      * #latest}.
      *
-     * @param timeoutMillis is stretched by the timeout factor
-     * @throws LogUnavailableException in a sentence, if it takes longer, or the disk takes nothing
+     * @param timeoutMillis scaled by the timeout factor
+     * @throws LogUnavailableException on timeout, or if the disk is not writable
      */
     public void catchUp(int timeoutMillis) {
         catchUp(timeoutMillis, new CompletableFuture<>());
     }
 
     /**
-     * The same, until it turns out that there is no use in waiting.
+     * Like {@code catchUp(int)}, but can be aborted.
      *
-     * @param useless done with the sentence that says why
+     * @param abort completes with an error message when waiting is pointless
      */
-    public void catchUp(int timeoutMillis, CompletableFuture<String> useless) {
-        long began = realTime.nanoTime();
-        long deadline = began + TimeUnit.MILLISECONDS.toNanos(time.stretch(timeoutMillis));
-        long probeAt = began + TimeUnit.MILLISECONDS.toNanos(PROBE_MILLIS);
+    public void catchUp(int timeoutMillis, CompletableFuture<String> abort) {
+        long startNanos = realTime.nanoTime();
+        long deadline = startNanos + TimeUnit.MILLISECONDS.toNanos(time.stretch(timeoutMillis));
+        long probeAt = startNanos + TimeUnit.MILLISECONDS.toNanos(DISK_PROBE_INTERVAL_MILLIS);
         while (true) {
             if (failure.isDone()) {
                 throw failure.join();
             }
-            if (useless.isDone()) {
-                throw new LogUnavailableException(useless.join());
+            if (abort.isDone()) {
+                throw new LogUnavailableException(abort.join());
             }
-            long leftMillis = TimeUnit.NANOSECONDS.toMillis(deadline - realTime.nanoTime());
-            if (leftMillis <= 0) {
+            long remainingMillis = TimeUnit.NANOSECONDS.toMillis(deadline - realTime.nanoTime());
+            if (remainingMillis <= 0) {
                 throw new LogUnavailableException(
                         ("no majority of the coordinators could be reached in %d s: start "
                                         + "the others, or check the peers' addresses")
                                 .formatted(time.stretch(timeoutMillis) / 1000));
             }
             if (realTime.nanoTime() - probeAt > 0) {
-                refuseUnwritable(directory);
-                probeAt = realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(PROBE_MILLIS);
+                requireWritable(directory);
+                probeAt =
+                        realTime.nanoTime()
+                                + TimeUnit.MILLISECONDS.toNanos(DISK_PROBE_INTERVAL_MILLIS);
             }
             if (leaderId().isEmpty() || !members().hasSelf()) {
-                realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
-            } else if (readThrough(Math.min(leftMillis, READ_MILLIS))) {
+                realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
+            } else if (tryQuorumRead(Math.min(remainingMillis, READ_TIMEOUT_MILLIS))) {
                 return;
             }
         }
     }
 
-    private boolean readThrough(long timeoutMillis) {
-        long begunNanos = time.nanoTime();
+    private boolean tryQuorumRead(long timeoutMillis) {
+        long startNanos = time.nanoTime();
         try {
-            meetMembers();
-            proposals.await(
-                    clients.now().async().sendReadOnlyUnordered(Message.EMPTY, node.peerId()),
+            refreshPeers();
+            submitter.await(
+                    clients.current().async().sendReadOnlyUnordered(Message.EMPTY, node.peerId()),
                     timeoutMillis);
-            freshness.known(begunNanos);
+            staleness.confirm(startNanos);
             return true;
         } catch (LogUnavailableException e) {
             LOG.debug("the log is not ready yet", e);
-            realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+            realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
             return false;
         }
     }
 
     @Override
     public Optional<Refusal> propose(Command command) {
-        long begunNanos = time.nanoTime();
-        RaftClientReply reply = proposals.send(new LoggedCommand(ids.get(), command));
-        freshness.known(begunNanos);
+        long startNanos = time.nanoTime();
+        RaftClientReply reply = submitter.send(new LoggedCommand(ids.get(), command));
+        staleness.confirm(startNanos);
         return Optional.ofNullable(
                 OutcomeCodec.read(PoolStateMachine.bytes(reply.getMessage().getContent())));
     }
 
     @Override
     public PoolState latest() {
-        barriers.pass(time.stretch(CommandSubmitter.MOST_MILLIS));
+        barriers.await(time.stretch(CommandSubmitter.TIMEOUT_MILLIS));
         return state();
     }
 
-    private void barrier() {
-        if (state().cluster().level() >= FeatureLevel.PARTS) {
+    private void writeBarrier() {
+        if (state().cluster().level() >= FeatureLevel.PARTIAL_UPDATES) {
             propose(new Command.Barrier());
         } else {
-            catchUp(CommandSubmitter.MOST_MILLIS);
+            catchUp(CommandSubmitter.TIMEOUT_MILLIS);
         }
     }
 
-    private void ask() {
+    private void checkQuorum() {
         if (!failure.isDone() && !leaderId().isEmpty() && members().hasSelf()) {
-            readThrough(time.stretch(READ_MILLIS));
+            tryQuorumRead(time.stretch(READ_TIMEOUT_MILLIS));
         }
     }
 
     @Override
     public long ageMillis() {
-        return freshness.ageMillis();
+        return staleness.ageMillis();
     }
 
     @Override
@@ -422,20 +429,20 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     }
 
     /**
-     * Done when this coordinator's own log has failed for good, as on a full disk. Nothing that was
-     * accepted is lost; the coordinator has to start again.
+     * Completes when the local log has failed permanently, as on a full disk. No committed entry is
+     * lost, but the coordinator must restart.
      */
     public CompletableFuture<LogBrokenException> failure() {
         return failure.copy();
     }
 
-    /** Done when the other coordinators have said that this one is none of them any more. */
-    public CompletableFuture<Void> dismissed() {
-        return machine.dismissed().copy();
+    /** Completes when the other coordinators report that this one has been removed. */
+    public CompletableFuture<Void> removed() {
+        return machine.removed().copy();
     }
 
     @Override
-    public boolean leads() {
+    public boolean isLeader() {
         return info().map(i -> i.isLeader() && i.isLeaderReady()).orElse(false);
     }
 
@@ -458,8 +465,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     @Override
     public void close() {
         closing = true;
-        if (time.timeoutFactor() > 1 && leads()) {
-            members().resign(); // the others would wait for a stretched election timeout
+        if (time.timeoutFactor() > 1 && isLeader()) {
+            members().resign(); // Otherwise the others would wait for a scaled election timeout.
         }
         stop();
     }
@@ -467,7 +474,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     /** Stops this node without transferring leadership. */
     void stop() {
         closing = true;
-        freshness.close();
+        staleness.close();
         clients.close();
         try {
             server.close();

@@ -6,41 +6,43 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * Linearizable reads by entries that change nothing: when one is applied here, so is everything
- * that was acknowledged before it was sent. Whoever waits meanwhile shares the next one.
+ * Implements linearizable reads with no-op log entries: once one is applied locally, so is
+ * everything acknowledged before it was sent. Concurrent callers share the next barrier.
  *
- * <p>Ratis' own linearizable reads are not enough: a leader asks the others for the first read at
- * an index only (its ReadIndexHeartbeats remembers the highest that was confirmed). One that was
- * cut off, or stopped and went on, while another was elected therefore answers from the past until
- * it notices, about a second later.
+ * <p>Ratis' own linearizable reads are not enough: the leader confirms its leadership only for the
+ * first read at an index (its ReadIndexHeartbeats caches the highest confirmed index). A leader
+ * that was partitioned or paused while another was elected therefore serves stale reads until it
+ * notices, about a second later.
  */
 final class ReadBarriers {
-    private final Runnable barrier;
-    private final AtomicLong asked = new AtomicLong();
-    private final ReentrantLock turn = new ReentrantLock();
-    private long answered; // guarded by turn
+    private final Runnable writeBarrier;
+    private final AtomicLong requested = new AtomicLong();
+    private final ReentrantLock lock = new ReentrantLock();
+    private long completed; // guarded by lock
 
     /**
-     * @param barrier has an entry written, and returns when it is applied here
-     */
-    ReadBarriers(Runnable barrier) {
-        this.barrier = barrier;
-    }
-
-    /** How many wait for their turn. */
-    int waiting() {
-        return turn.getQueueLength();
-    }
-
-    /**
-     * Returns when a barrier that was sent after the call is applied here.
+     * Creates an instance.
      *
-     * @throws LogUnavailableException if none could be written in time
+     * @param writeBarrier writes a no-op entry and returns once it is applied locally
      */
-    void pass(long timeoutMillis) {
-        long mine = asked.incrementAndGet();
+    ReadBarriers(Runnable writeBarrier) {
+        this.writeBarrier = writeBarrier;
+    }
+
+    /** Returns the number of callers waiting for the lock. */
+    int queueLength() {
+        return lock.getQueueLength();
+    }
+
+    /**
+     * Blocks until a barrier sent after this call is applied locally.
+     *
+     * @throws LogUnavailableException if no barrier could be written in time
+     */
+    void await(long timeoutMillis) {
+        long sequence = requested.incrementAndGet();
         try {
-            if (!turn.tryLock(timeoutMillis, TimeUnit.MILLISECONDS)) {
+            if (!lock.tryLock(timeoutMillis, TimeUnit.MILLISECONDS)) {
                 throw new LogUnavailableException(
                         "no majority of the coordinators could be reached in %d s"
                                 .formatted(timeoutMillis / 1000));
@@ -50,13 +52,13 @@ final class ReadBarriers {
             throw new LogUnavailableException("interrupted while the log was read", e);
         }
         try {
-            if (answered < mine) {
-                long all = asked.get();
-                barrier.run();
-                answered = all;
+            if (completed < sequence) {
+                long covered = requested.get();
+                writeBarrier.run();
+                completed = covered;
             }
         } finally {
-            turn.unlock();
+            lock.unlock();
         }
     }
 }

@@ -8,57 +8,64 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Knows how old the state here may be. Whenever nothing else has shown for a while that a majority
- * is reached, it asks. Thread-safe.
+ * Tracks how stale the local state may be. If nothing has confirmed contact with a quorum for a
+ * while, it performs a quorum read. Thread-safe.
  */
 final class StalenessTracker implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(StalenessTracker.class);
-    private static final int ASK_MILLIS = 5_000;
+    private static final int CHECK_INTERVAL_MILLIS = 5_000;
 
-    private final Runnable ask;
-    private final AtomicLong knownNanos;
-    private final ScheduledExecutorService thread;
+    private final Runnable quorumRead;
+    private final AtomicLong confirmedNanos;
+    private final ScheduledExecutorService scheduler;
     private final Time time;
 
     /**
-     * @param ask asks a majority, and has {@link #known} called if it answers
+     * Creates a tracker.
+     *
+     * @param quorumRead performs a quorum read and calls {@link #confirm} on success
      */
-    StalenessTracker(Runnable ask, Time time) {
-        this.ask = ask;
+    StalenessTracker(Runnable quorumRead, Time time) {
+        this.quorumRead = quorumRead;
         this.time = time;
-        this.knownNanos = new AtomicLong(time.nanoTime());
-        this.thread = time.newScheduler("sahkar-freshness");
+        this.confirmedNanos = new AtomicLong(time.nanoTime());
+        this.scheduler = time.newScheduler("sahkar-freshness");
     }
 
-    /** Begins to ask. */
+    /** Starts the periodic check. */
     void start() {
         var _ =
-                thread.scheduleWithFixedDelay(
-                        this::look, ASK_MILLIS, ASK_MILLIS, TimeUnit.MILLISECONDS);
+                scheduler.scheduleWithFixedDelay(
+                        this::tick,
+                        CHECK_INTERVAL_MILLIS,
+                        CHECK_INTERVAL_MILLIS,
+                        TimeUnit.MILLISECONDS);
     }
 
-    private void look() {
+    private void tick() {
         try {
-            if (ageMillis() >= ASK_MILLIS) {
-                ask.run();
+            if (ageMillis() >= CHECK_INTERVAL_MILLIS) {
+                quorumRead.run();
             }
         } catch (RuntimeException e) {
             LOG.debug("a majority could not be asked", e);
         }
     }
 
-    /** Everything that was acknowledged anywhere before a moment is in the state here. */
-    void known(long asOfNanos) {
-        knownNanos.accumulateAndGet(asOfNanos, (old, now) -> now - old > 0 ? now : old);
+    /**
+     * Records that the local state includes everything acknowledged anywhere before the given time.
+     */
+    void confirm(long asOfNanos) {
+        confirmedNanos.accumulateAndGet(asOfNanos, (old, next) -> next - old > 0 ? next : old);
     }
 
-    /** For how long the state here may have been outdated. */
+    /** Returns the time since the local state was last confirmed to be current. */
     long ageMillis() {
-        return TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - knownNanos.get());
+        return TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - confirmedNanos.get());
     }
 
     @Override
     public void close() {
-        thread.shutdownNow();
+        scheduler.shutdownNow();
     }
 }

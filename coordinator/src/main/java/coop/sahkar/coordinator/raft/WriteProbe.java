@@ -6,8 +6,8 @@ import java.nio.file.Path;
 import java.util.Optional;
 
 /**
- * Asks a disk whether it takes anything. Ratis does not say why it cannot begin a log, and goes on
- * electing itself for ever where its vote cannot be written.
+ * Tests whether a directory is writable. Ratis does not report why it cannot create a log, and it
+ * starts elections forever if it cannot persist its vote.
  */
 final class WriteProbe {
     private static final String NAME = "probe";
@@ -15,8 +15,8 @@ final class WriteProbe {
 
     private WriteProbe() {}
 
-    /** Why nothing can be written in a folder; empty if it can. */
-    static Optional<IOException> refusal(Path directory) {
+    /** Returns the error from a test write; empty if it succeeded. */
+    static Optional<IOException> writeError(Path directory) {
         Path file = directory.resolve(NAME);
         try {
             Files.createDirectories(directory);

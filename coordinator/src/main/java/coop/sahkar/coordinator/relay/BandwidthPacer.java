@@ -1,36 +1,38 @@
 package coop.sahkar.coordinator.relay;
 
 /**
- * Holds a stream of pieces to a rate: whoever passed one waits before the next. Nothing is ever
- * dropped. Pure but for its own state; safe for use by many threads.
+ * Paces a stream of chunks to a byte rate by telling the sender how long to wait after each. Never
+ * drops data. Has no clock; thread-safe.
  */
 final class BandwidthPacer {
-    private static final double NANOS = 1e9;
+    private static final double NANOS_PER_SECOND = 1e9;
 
     private final long burstNanos;
-    private boolean begun;
+    private boolean started;
     private long freeAtNanos;
 
     /**
-     * @param burstNanos how far a stream that paused may run ahead of its rate
+     * Creates a pacer.
+     *
+     * @param burstNanos how far a stream may run ahead of its rate after a pause
      */
     BandwidthPacer(long burstNanos) {
         this.burstNanos = burstNanos;
     }
 
     /**
-     * A piece passes.
+     * Accounts for one chunk.
      *
      * @param nowNanos monotonic time
-     * @return how long to wait before the next, in nanoseconds; 0 for not at all
+     * @return the nanoseconds to wait before the next chunk; 0 for no wait
      */
-    synchronized long passed(int bytes, int bytesPerSecond, long nowNanos) {
+    synchronized long consume(int bytes, int bytesPerSecond, long nowNanos) {
         long earliest = nowNanos - burstNanos;
-        if (!begun || freeAtNanos - earliest < 0) {
+        if (!started || freeAtNanos - earliest < 0) {
             freeAtNanos = earliest;
-            begun = true;
+            started = true;
         }
-        freeAtNanos += (long) (bytes * NANOS / bytesPerSecond);
+        freeAtNanos += (long) (bytes * NANOS_PER_SECOND / bytesPerSecond);
         return Math.max(0, freeAtNanos - nowNanos);
     }
 }

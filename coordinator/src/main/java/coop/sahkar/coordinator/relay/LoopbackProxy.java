@@ -10,35 +10,35 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A port on loopback behind which a relayed worker is, so that the gateway calls its head as it
- * calls any other. Open from the first call of it until the worker's line ends.
+ * A loopback port that forwards to a relayed worker, so that the gateway can call it like any other
+ * head. Open from its first use until the worker detaches from the relay.
  */
 final class LoopbackProxy implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(LoopbackProxy.class);
     private static final int BACKLOG = 16;
 
     private final String workerId;
-    private final RelayManager desk;
+    private final RelayManager relay;
     private final ServerSocket listener;
 
-    private LoopbackProxy(String workerId, RelayManager desk, ServerSocket listener) {
+    private LoopbackProxy(String workerId, RelayManager relay, ServerSocket listener) {
         this.workerId = workerId;
-        this.desk = desk;
+        this.relay = relay;
         this.listener = listener;
     }
 
-    static LoopbackProxy open(String workerId, RelayManager desk) throws IOException {
+    static LoopbackProxy open(String workerId, RelayManager relay) throws IOException {
         ServerSocket listener = new ServerSocket(0, BACKLOG, InetAddress.getLoopbackAddress());
-        LoopbackProxy door = new LoopbackProxy(workerId, desk, listener);
-        Thread.ofVirtual().name("relay-door-" + workerId).start(door::accept);
-        return door;
+        LoopbackProxy proxy = new LoopbackProxy(workerId, relay, listener);
+        Thread.ofVirtual().name("relay-door-" + workerId).start(proxy::acceptLoop);
+        return proxy;
     }
 
     InetSocketAddress address() {
         return new InetSocketAddress(listener.getInetAddress(), listener.getLocalPort());
     }
 
-    private void accept() {
+    private void acceptLoop() {
         try {
             while (true) {
                 connect(listener.accept());
@@ -51,7 +51,7 @@ final class LoopbackProxy implements AutoCloseable {
     private void connect(Socket socket) throws IOException {
         socket.setTcpNoDelay(true);
         SocketEnd end = new SocketEnd(socket);
-        switch (desk.connect(workerId, end)) {
+        switch (relay.connect(workerId, end)) {
             case ConnectResult.Connected() -> end.start();
             case ConnectResult.Refused(var problem) -> {
                 LOG.info("worker {} is not reached: {}", workerId, problem.message());

@@ -1,26 +1,26 @@
 package coop.sahkar.coordinator.relay;
 
-/** Every bound of the relay. Its bandwidth is the policy's. */
+/** The relay's fixed limits. Its bandwidth limit comes from the policy. */
 final class RelayLimits {
     /** Workers that one coordinator relays to. */
     static final int MAX_WORKERS = 1024;
 
-    /** Connections to one worker, those that it has not taken yet included. */
+    /** Includes calls that the worker has not accepted yet. */
     static final int MAX_TUNNELS_PER_WORKER = 256;
 
-    /** A called worker that has not taken the call by then is not there. */
-    static final long ANSWER_MILLIS = 5_000;
+    /** A call fails if the worker does not accept it within this time. */
+    static final long ACCEPT_TIMEOUT_MILLIS = 5_000;
 
-    /** A connection without a byte for this long is over: links probe theirs more often. */
-    static final long IDLE_MILLIS = 120_000;
+    /** A tunnel without traffic for this long is closed; live links send probes more often. */
+    static final long IDLE_TIMEOUT_MILLIS = 120_000;
 
-    /** How often idle connections are looked for. */
+    /** The interval between checks for idle tunnels. */
     static final long SWEEP_MILLIS = 10_000;
 
-    /** Pieces that wait to be written to a socket of this process. */
-    static final int SOCKET_QUEUE = 4;
+    /** The number of chunks that may be queued for a local socket. */
+    static final int SOCKET_QUEUE_CHUNKS = 4;
 
-    /** What may pass at once after a pause, in milliseconds of the rate. */
+    /** The burst allowed after a pause, in milliseconds at the full rate. */
     static final long BURST_MILLIS = 250;
 
     private RelayLimits() {}

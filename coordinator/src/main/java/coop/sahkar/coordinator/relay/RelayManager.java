@@ -20,27 +20,27 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The workers that are reached through this coordinator, and the connections to them. Soft state: a
- * coordinator that restarts has none of it until the workers come back. Safe for use by many
- * threads; tunnels are called outside its lock.
+ * Tracks the workers that are relayed through this coordinator and the tunnels to them. Soft state:
+ * after a restart it is rebuilt as workers reattach. Thread-safe; tunnels are called outside its
+ * lock.
  */
 public final class RelayManager implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RelayManager.class);
 
-    /** Where a worker hears who calls it. */
+    /** The stream on which a relayed worker is notified of incoming calls. */
     public interface CallChannel {
-        void announce(long call);
+        void announce(long callId);
 
-        /** It is heard elsewhere, or not at all, from now on. */
-        void close(Problem why);
+        /** Closes the stream because it was replaced or the relay is shutting down. */
+        void close(Problem reason);
     }
 
-    /** What asking for a connection came to. */
+    /** The result of a connection attempt. */
     public sealed interface ConnectResult {
-        /** It stands, or will when the worker takes the call. */
+        /** The tunnel is open, or will be once the worker accepts the call. */
         record Connected() implements ConnectResult {}
 
-        /** It does not. */
+        /** The attempt was rejected. */
         record Refused(Problem problem) implements ConnectResult {}
     }
 
@@ -48,14 +48,16 @@ public final class RelayManager implements AutoCloseable {
     private final LeaseTable leases;
     private final IntSupplier bytesPerSecond;
     private final Time time;
-    private final Tunnel.Context rules = new TunnelContext();
+    private final Tunnel.Context tunnelContext = new TunnelContext();
     private final ScheduledExecutorService timer;
     private final Map<String, RelayedWorker> workers = new LinkedHashMap<>(); // guarded by this
-    private long nextCall = 1; // guarded by this
+    private long nextCallId = 1; // guarded by this
 
     /**
-     * @param address where workers reach this coordinator, {@code host:port}; empty: it can't relay
-     * @param bytesPerSecond the policy's rate for one worker
+     * Creates a relay and starts its idle sweep.
+     *
+     * @param address this coordinator's {@code host:port} for workers; if empty, it cannot relay
+     * @param bytesPerSecond the policy's bandwidth limit per worker
      */
     public RelayManager(String address, LeaseTable leases, IntSupplier bytesPerSecond, Time time) {
         this.address = address;
@@ -64,11 +66,16 @@ public final class RelayManager implements AutoCloseable {
         this.time = time;
         this.timer = time.newScheduler("sahkar-relay");
         long sweep = RelayLimits.SWEEP_MILLIS;
-        var _ = timer.scheduleWithFixedDelay(this::sweep, sweep, sweep, TimeUnit.MILLISECONDS);
+        var _ =
+                timer.scheduleWithFixedDelay(
+                        this::closeIdleTunnels, sweep, sweep, TimeUnit.MILLISECONDS);
     }
 
-    /** A worker wants to be reached here; an older line of it ends. Why not, if it can't be. */
-    public Optional<Problem> attach(String workerId, CallChannel line) {
+    /**
+     * Registers a worker for relaying and closes its previous channel. Returns the problem if that
+     * is refused.
+     */
+    public Optional<Problem> attach(String workerId, CallChannel channel) {
         if (address.isEmpty()) {
             return Optional.of(
                     Problem.of(
@@ -76,11 +83,11 @@ public final class RelayManager implements AutoCloseable {
                             "This coordinator does not know where it is reached, so it can't relay; "
                                     + "start it with --advertise."));
         }
-        CallChannel older;
+        CallChannel previous;
         synchronized (this) {
             RelayedWorker worker = workers.get(workerId);
             if (worker == null) {
-                workers.values().removeIf(w -> isFull() && w.forgettable());
+                workers.values().removeIf(w -> isFull() && w.isEvictable());
                 if (isFull()) {
                     return Optional.of(
                             Problem.of(
@@ -91,13 +98,13 @@ public final class RelayManager implements AutoCloseable {
                 worker = new RelayedWorker();
                 workers.put(workerId, worker);
             }
-            older = worker.line;
-            worker.line = line;
+            previous = worker.channel;
+            worker.channel = channel;
         }
-        if (older != null) {
-            older.close(Problem.of(Problem.Kind.CANCELLED, "The worker opened another line."));
+        if (previous != null) {
+            previous.close(Problem.of(Problem.Kind.CANCELLED, "The worker opened another line."));
         }
-        leases.relayed(workerId, new RelayEndpoint(address, workerId).toString());
+        leases.setRelayEndpoint(workerId, new RelayEndpoint(address, workerId).toString());
         LOG.info("worker {} is reached through this coordinator", workerId);
         return Optional.empty();
     }
@@ -106,131 +113,141 @@ public final class RelayManager implements AutoCloseable {
         return workers.size() >= RelayLimits.MAX_WORKERS;
     }
 
-    /** A worker's line ended: nobody reaches it anew; connections that stand go on. */
-    public void detach(String workerId, CallChannel line) {
-        LoopbackProxy door;
-        List<Tunnel> unheard;
+    /**
+     * Handles the end of a worker's channel: new and pending calls fail, while open tunnels
+     * continue.
+     */
+    public void detach(String workerId, CallChannel channel) {
+        LoopbackProxy proxy;
+        List<Tunnel> pending;
         synchronized (this) {
             RelayedWorker worker = workers.get(workerId);
-            if (worker == null || !line.equals(worker.line)) {
+            if (worker == null || !channel.equals(worker.channel)) {
                 return;
             }
-            worker.line = null;
-            door = worker.door;
-            worker.door = null;
-            unheard = List.copyOf(worker.waiting.values());
-            worker.waiting.clear();
+            worker.channel = null;
+            proxy = worker.proxy;
+            worker.proxy = null;
+            pending = List.copyOf(worker.pendingCalls.values());
+            worker.pendingCalls.clear();
         }
-        leases.relayed(workerId, "");
+        leases.setRelayEndpoint(workerId, "");
         LOG.info("worker {} is not reached through this coordinator any more", workerId);
-        if (door != null) {
-            door.close();
+        if (proxy != null) {
+            proxy.close();
         }
-        unheard.forEach(tunnel -> tunnel.end(RelayRules.notRelayed(workerId)));
+        pending.forEach(tunnel -> tunnel.close(RelayRules.notRelayed(workerId)));
     }
 
     /**
-     * Connects an end with a worker, when that takes the call.
+     * Opens a tunnel to a worker, which completes when the worker accepts the call.
      *
-     * @param end of somebody who has the right to it: see {@link RelayRules}
+     * @param end the caller's end, already authorized by {@link RelayRules}
      */
     public ConnectResult connect(String target, TunnelEnd end) {
-        Tunnel tunnel = new Tunnel(target, end, rules);
-        long call;
-        CallChannel line;
+        Tunnel tunnel = new Tunnel(target, end, tunnelContext);
+        long callId;
+        CallChannel channel;
         synchronized (this) {
             RelayedWorker worker = workers.get(target);
-            if (worker == null || worker.line == null) {
+            if (worker == null || worker.channel == null) {
                 return new ConnectResult.Refused(RelayRules.notRelayed(target));
             }
             if (worker.tunnels.size() >= RelayLimits.MAX_TUNNELS_PER_WORKER) {
                 return new ConnectResult.Refused(RelayRules.busy(target, worker.tunnels.size()));
             }
-            call = nextCall++;
-            worker.waiting.put(call, tunnel);
+            callId = nextCallId++;
+            worker.pendingCalls.put(callId, tunnel);
             worker.tunnels.add(tunnel);
-            line = worker.line;
+            channel = worker.channel;
         }
-        end.joins(tunnel);
-        later(
-                () -> unanswered(target, call),
-                TimeUnit.MILLISECONDS.toNanos(time.stretch(RelayLimits.ANSWER_MILLIS)));
-        line.announce(call);
+        end.bind(tunnel);
+        schedule(
+                () -> expireCall(target, callId),
+                TimeUnit.MILLISECONDS.toNanos(time.stretch(RelayLimits.ACCEPT_TIMEOUT_MILLIS)));
+        channel.announce(callId);
         return new ConnectResult.Connected();
     }
 
-    private void unanswered(String target, long call) {
+    private void expireCall(String target, long callId) {
         Tunnel tunnel;
         synchronized (this) {
             RelayedWorker worker = workers.get(target);
-            tunnel = worker == null ? null : worker.waiting.remove(call);
+            tunnel = worker == null ? null : worker.pendingCalls.remove(callId);
         }
         if (tunnel != null) {
-            tunnel.end(
+            tunnel.close(
                     Problem.of(
                             Problem.Kind.WORKER_LOST,
                             "Worker %s did not take a relayed call within %d ms."
-                                    .formatted(target, time.stretch(RelayLimits.ANSWER_MILLIS))));
+                                    .formatted(
+                                            target,
+                                            time.stretch(RelayLimits.ACCEPT_TIMEOUT_MILLIS))));
         }
     }
 
-    /** A worker, as it has proved, takes a call. */
-    public ConnectResult answer(String workerId, long call, TunnelEnd end) {
+    /** Connects an authenticated worker to a pending call. */
+    public ConnectResult acceptCall(String workerId, long callId, TunnelEnd end) {
         Tunnel tunnel;
         synchronized (this) {
             RelayedWorker worker = workers.get(workerId);
-            tunnel = worker == null ? null : worker.waiting.remove(call);
+            tunnel = worker == null ? null : worker.pendingCalls.remove(callId);
         }
         if (tunnel == null) {
             return new ConnectResult.Refused(
                     Problem.of(
                             Problem.Kind.CANCELLED,
                             "Nobody waits for call %s; the caller may have hung up."
-                                    .formatted(Long.toUnsignedString(call))));
+                                    .formatted(Long.toUnsignedString(callId))));
         }
-        end.joins(tunnel);
-        return tunnel.taken(end)
+        end.bind(tunnel);
+        return tunnel.accept(end)
                 ? new ConnectResult.Connected()
                 : new ConnectResult.Refused(
                         Problem.of(Problem.Kind.CANCELLED, "The caller has hung up."));
     }
 
-    /** Bytes relayed to and from a worker since this coordinator knows it. */
-    public long bytes(String workerId) {
+    /** Returns the bytes relayed to and from a worker since it first attached. */
+    public long relayedBytes(String workerId) {
         synchronized (this) {
             RelayedWorker worker = workers.get(workerId);
             return worker == null ? 0 : worker.bytes.sum();
         }
     }
 
-    /** Where this process reaches a relayed worker; empty when the worker has no line here. */
-    public Optional<InetSocketAddress> door(String workerId) {
+    /**
+     * Returns a loopback address that forwards to a relayed worker; empty if the worker is not
+     * attached here.
+     */
+    public Optional<InetSocketAddress> proxyAddress(String workerId) {
         synchronized (this) {
             RelayedWorker worker = workers.get(workerId);
-            if (worker == null || worker.line == null) {
+            if (worker == null || worker.channel == null) {
                 return Optional.empty();
             }
-            LoopbackProxy door = worker.door;
-            if (door == null) {
+            LoopbackProxy proxy = worker.proxy;
+            if (proxy == null) {
                 try {
-                    door = LoopbackProxy.open(workerId, this);
+                    proxy = LoopbackProxy.open(workerId, this);
                 } catch (IOException e) {
                     LOG.warn("no door to worker {}: {}", workerId, e.getMessage());
                     return Optional.empty();
                 }
-                worker.door = door;
+                worker.proxy = proxy;
             }
-            return Optional.of(door.address());
+            return Optional.of(proxy.address());
         }
     }
 
-    private void sweep() {
-        long oldest =
+    private void closeIdleTunnels() {
+        long idleCutoff =
                 time.nanoTime()
-                        - TimeUnit.MILLISECONDS.toNanos(time.stretch(RelayLimits.IDLE_MILLIS));
+                        - TimeUnit.MILLISECONDS.toNanos(
+                                time.stretch(RelayLimits.IDLE_TIMEOUT_MILLIS));
         for (Tunnel tunnel : tunnels()) {
-            if (tunnel.idleSince(oldest)) {
-                tunnel.end(Problem.of(Problem.Kind.WORKER_LOST, "A relayed connection was idle."));
+            if (tunnel.isIdleSince(idleCutoff)) {
+                tunnel.close(
+                        Problem.of(Problem.Kind.WORKER_LOST, "A relayed connection was idle."));
             }
         }
     }
@@ -241,7 +258,7 @@ public final class RelayManager implements AutoCloseable {
         return all;
     }
 
-    private void later(Runnable task, long nanos) {
+    private void schedule(Runnable task, long nanos) {
         try {
             var _ = timer.schedule(task, nanos, TimeUnit.NANOSECONDS);
         } catch (RejectedExecutionException e) {
@@ -249,27 +266,27 @@ public final class RelayManager implements AutoCloseable {
         }
     }
 
-    /** Ends everything. */
+    /** Closes all channels, proxies and tunnels. */
     @Override
     public void close() {
         timer.shutdownNow();
-        List<CallChannel> lines = new ArrayList<>();
-        List<LoopbackProxy> doors = new ArrayList<>();
+        List<CallChannel> channels = new ArrayList<>();
+        List<LoopbackProxy> proxies = new ArrayList<>();
         synchronized (this) {
             for (RelayedWorker worker : workers.values()) {
-                addIfAny(lines, worker.line);
-                addIfAny(doors, worker.door);
+                addIfNotNull(channels, worker.channel);
+                addIfNotNull(proxies, worker.proxy);
             }
         }
-        Problem why = Problem.of(Problem.Kind.WORKER_LOST, "This coordinator is shutting down.");
-        lines.forEach(line -> line.close(why));
-        doors.forEach(LoopbackProxy::close);
-        tunnels().forEach(tunnel -> tunnel.end(why));
+        Problem reason = Problem.of(Problem.Kind.WORKER_LOST, "This coordinator is shutting down.");
+        channels.forEach(channel -> channel.close(reason));
+        proxies.forEach(LoopbackProxy::close);
+        tunnels().forEach(tunnel -> tunnel.close(reason));
     }
 
-    private static <T> void addIfAny(List<T> all, @Nullable T one) {
-        if (one != null) {
-            all.add(one);
+    private static <T> void addIfNotNull(List<T> all, @Nullable T item) {
+        if (item != null) {
+            all.add(item);
         }
     }
 
@@ -280,7 +297,7 @@ public final class RelayManager implements AutoCloseable {
         }
 
         @Override
-        public long passed(Tunnel tunnel, int bytes) {
+        public long onBytes(Tunnel tunnel, int bytes) {
             RelayedWorker worker;
             synchronized (RelayManager.this) {
                 worker = workers.get(tunnel.workerId());
@@ -289,21 +306,21 @@ public final class RelayManager implements AutoCloseable {
                 return 0;
             }
             worker.bytes.add(bytes);
-            return worker.meter.passed(bytes, bytesPerSecond.getAsInt(), time.nanoTime());
+            return worker.pacer.consume(bytes, bytesPerSecond.getAsInt(), time.nanoTime());
         }
 
         @Override
-        public void later(Runnable task, long nanos) {
-            RelayManager.this.later(task, nanos);
+        public void schedule(Runnable task, long nanos) {
+            RelayManager.this.schedule(task, nanos);
         }
 
         @Override
-        public void ended(Tunnel tunnel) {
+        public void onClosed(Tunnel tunnel) {
             synchronized (RelayManager.this) {
                 RelayedWorker worker = workers.get(tunnel.workerId());
                 if (worker != null) {
                     worker.tunnels.remove(tunnel);
-                    worker.waiting.values().remove(tunnel);
+                    worker.pendingCalls.values().remove(tunnel);
                 }
             }
         }

@@ -7,29 +7,29 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Who may be connected to whom: two workers of one session, a worker with one it is told to fetch
- * tensors from, and nobody else. Pure.
+ * Authorizes relay connections: between two workers of one session, or from a worker to one it was
+ * told to download tensors from, and no others. Pure.
  *
- * <p>The ticket is checked when a connection begins. Later sessions of the same two workers share
- * it, as they share a direct link; what is said on it the called worker checks against the tickets
- * of its sessions, message by message.
+ * <p>The ticket is checked when a connection opens. Later sessions of the same two workers share
+ * the connection, as they would a direct link, and the called worker checks each message against
+ * its sessions' tickets.
  */
 public final class RelayRules {
     private RelayRules() {}
 
     /**
-     * Why a worker may not call another.
+     * Returns why the caller may not connect to the target; empty if it may.
      *
-     * @param ticket genuine and in time
+     * @param ticket already verified and not expired
      */
-    public static Optional<Problem> call(String caller, String target, Ticket ticket) {
+    public static Optional<Problem> checkCall(String caller, String target, Ticket ticket) {
         List<String> route = ticket.stages().stream().map(RouteStage::workerId).toList();
         if (caller.equals(target)) {
             return Optional.of(
                     Problem.of(
                             Problem.Kind.PROTOCOL,
                             "Worker %s asks to be connected with itself."
-                                    .formatted(shown(caller))));
+                                    .formatted(truncate(caller))));
         }
         if (!route.contains(caller) || !route.contains(target)) {
             return Optional.of(
@@ -37,17 +37,17 @@ public final class RelayRules {
                             Problem.Kind.UNAUTHORIZED,
                             ("The ticket does not name both worker %s and worker %s; the relay connects "
                                             + "workers of one session only.")
-                                    .formatted(shown(caller), shown(target))));
+                                    .formatted(truncate(caller), truncate(target))));
         }
         return Optional.empty();
     }
 
     /**
-     * Why a worker without a ticket may not call another.
+     * Returns why a caller without a ticket may not connect; empty if it may.
      *
-     * @param fetches whether the placement has it fetch tensors from there
+     * @param fetches whether the placement has the caller download tensors from the target
      */
-    public static Optional<Problem> callWithoutTicket(
+    public static Optional<Problem> checkCallWithoutTicket(
             String caller, String target, boolean fetches) {
         return fetches
                 ? Optional.empty()
@@ -56,24 +56,24 @@ public final class RelayRules {
                                 Problem.Kind.UNAUTHORIZED,
                                 ("Worker %s shows no ticket, and has nothing to fetch from worker %s "
                                                 + "through this relay.")
-                                        .formatted(shown(caller), shown(target))));
+                                        .formatted(truncate(caller), truncate(target))));
     }
 
     static Problem notRelayed(String target) {
         return Problem.of(
                 Problem.Kind.WORKER_LOST,
                 "Worker %s is not reached through this coordinator now; ask for a new route."
-                        .formatted(shown(target)));
+                        .formatted(truncate(target)));
     }
 
     static Problem busy(String target, int tunnels) {
         return Problem.of(
                 Problem.Kind.OVERLOADED,
                 "Worker %s has %d relayed connections, as many as one may have; try again later."
-                        .formatted(shown(target), tunnels));
+                        .formatted(truncate(target), tunnels));
     }
 
-    private static String shown(String id) {
+    private static String truncate(String id) {
         return id.substring(0, Math.min(64, id.length()));
     }
 }

@@ -5,26 +5,28 @@ import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 
 /**
- * What proves to the relay that a caller is a worker that was let in here: a keyed hash of its id.
- * The key lives as long as the process, so that a restart voids all of them.
+ * Issues and verifies the tokens that authenticate an admitted worker to the relay. A token is an
+ * HMAC of the worker's id. The key lives only as long as the process, so a restart invalidates all
+ * tokens.
  */
 public final class RelayTokens {
     private final HmacSecret secret;
 
     /**
-     * @param secret of this process; the tokens of another prove nothing here
+     * Creates an issuer.
+     *
+     * @param secret the key of this process; tokens from another are invalid here
      */
     public RelayTokens(HmacSecret secret) {
         this.secret = secret;
     }
 
-    /** The token of a worker. */
-    public byte[] of(String workerId) {
-        return secret.mac().doFinal(workerId.getBytes(StandardCharsets.UTF_8));
+    public byte[] tokenFor(String workerId) {
+        return secret.newMac().doFinal(workerId.getBytes(StandardCharsets.UTF_8));
     }
 
-    /** Whether a token is that worker's. */
-    public boolean proves(String workerId, byte[] token) {
-        return MessageDigest.isEqual(of(workerId), token);
+    /** True if the token belongs to the worker. */
+    public boolean verify(String workerId, byte[] token) {
+        return MessageDigest.isEqual(tokenFor(workerId), token);
     }
 }

@@ -8,25 +8,28 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
-/** What the desk keeps of one worker. Collections and references are guarded by the desk. */
+/**
+ * The relay's state for one worker. Collections and references are guarded by the {@link
+ * RelayManager} lock.
+ */
 final class RelayedWorker {
     final LongAdder bytes = new LongAdder();
-    final BandwidthPacer meter =
+    final BandwidthPacer pacer =
             new BandwidthPacer(TimeUnit.MILLISECONDS.toNanos(RelayLimits.BURST_MILLIS));
 
-    /** Calls it has not taken yet. */
-    final Map<Long, Tunnel> waiting = new HashMap<>();
+    /** Calls that the worker has not accepted yet, by id. */
+    final Map<Long, Tunnel> pendingCalls = new HashMap<>();
 
-    /** All its tunnels. */
+    /** All its tunnels, including pending ones. */
     final Set<Tunnel> tunnels = new LinkedHashSet<>();
 
-    /** Where its calls are announced; null while it is not here. */
-    RelayManager.@Nullable CallChannel line;
+    /** Notifies the worker of calls; null while it is detached. */
+    RelayManager.@Nullable CallChannel channel;
 
-    /** Where this process reaches it; null until asked for. */
-    @Nullable LoopbackProxy door;
+    /** Created on first use; null until then. */
+    @Nullable LoopbackProxy proxy;
 
-    boolean forgettable() {
-        return line == null && tunnels.isEmpty();
+    boolean isEvictable() {
+        return channel == null && tunnels.isEmpty();
     }
 }

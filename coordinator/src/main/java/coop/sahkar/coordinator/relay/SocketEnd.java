@@ -13,53 +13,53 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The end of a tunnel at a socket of this process. One virtual thread reads it, one writes. */
+/** A tunnel end backed by a local socket. One virtual thread reads and another writes. */
 final class SocketEnd implements TunnelEnd {
     private static final Logger LOG = LoggerFactory.getLogger(SocketEnd.class);
 
     private final Socket socket;
-    private final Semaphore asked = new Semaphore(0);
+    private final Semaphore readPermits = new Semaphore(0);
     private final BlockingQueue<ByteString> queue =
-            new ArrayBlockingQueue<>(RelayLimits.SOCKET_QUEUE);
+            new ArrayBlockingQueue<>(RelayLimits.SOCKET_QUEUE_CHUNKS);
     private @Nullable Tunnel tunnel;
-    private volatile boolean over;
+    private volatile boolean closed;
 
     SocketEnd(Socket socket) {
         this.socket = socket;
     }
 
     @Override
-    public void joins(Tunnel joined) {
-        tunnel = joined;
+    public void bind(Tunnel target) {
+        tunnel = target;
     }
 
-    /** Sets the threads to work; they end with the tunnel. */
+    /** Starts both threads; they exit when the tunnel closes. */
     void start() {
-        Tunnel joined = Objects.requireNonNull(tunnel);
-        Thread.ofVirtual().name("relay-read").start(() -> read(joined));
-        Thread.ofVirtual().name("relay-write").start(() -> write(joined));
+        Tunnel target = Objects.requireNonNull(tunnel);
+        Thread.ofVirtual().name("relay-read").start(() -> readLoop(target));
+        Thread.ofVirtual().name("relay-write").start(() -> writeLoop(target));
     }
 
-    private void read(Tunnel joined) {
+    private void readLoop(Tunnel target) {
         byte[] buffer = new byte[Limits.MAX_RELAY_CHUNK_BYTES];
         try {
-            while (!over) {
-                asked.acquire();
+            while (!closed) {
+                readPermits.acquire();
                 int count = socket.getInputStream().read(buffer);
                 if (count < 0) {
                     break;
                 }
-                joined.received(this, ByteString.copyFrom(buffer, 0, count));
+                target.onChunk(this, ByteString.copyFrom(buffer, 0, count));
             }
         } catch (IOException e) {
             LOG.debug("a relayed socket broke", e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        joined.end(null);
+        target.close(null);
     }
 
-    private void write(Tunnel joined) {
+    private void writeLoop(Tunnel target) {
         try {
             while (true) {
                 ByteString data = queue.take();
@@ -67,7 +67,7 @@ final class SocketEnd implements TunnelEnd {
                     break;
                 }
                 data.writeTo(socket.getOutputStream());
-                joined.ready(this);
+                target.onReady(this);
             }
             socket.close();
         } catch (IOException e) {
@@ -75,31 +75,34 @@ final class SocketEnd implements TunnelEnd {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        joined.end(null);
+        target.close(null);
     }
 
     @Override
     public void send(ByteString data) {
-        queue.add(data); // the tunnel sends only what it asked the other end for: see isReady
+        queue.add(data); // Cannot overflow: the tunnel requests a chunk only after isReady.
     }
 
-    /** One piece may be on its way here besides the one that is written. */
+    /** Allows one chunk in flight in addition to the one being written. */
     @Override
     public boolean isReady() {
         return queue.isEmpty();
     }
 
     @Override
-    public void ask() {
-        asked.release();
+    public void requestChunk() {
+        readPermits.release();
     }
 
-    /** What was sent is written first; then the writer closes the socket, which ends the reader. */
+    /**
+     * On a clean close, queued data is written first; the writer then closes the socket, which
+     * stops the reader.
+     */
     @Override
-    public void close(@Nullable Problem why) {
-        over = true;
-        asked.release();
-        if (why != null || !queue.offer(ByteString.EMPTY)) {
+    public void close(@Nullable Problem error) {
+        closed = true;
+        readPermits.release();
+        if (error != null || !queue.offer(ByteString.EMPTY)) {
             closeNow();
             queue.clear();
             queue.add(ByteString.EMPTY);

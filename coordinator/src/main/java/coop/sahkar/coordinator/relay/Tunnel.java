@@ -6,157 +6,161 @@ import coop.sahkar.proto.Problem;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One connection through the relay. A piece is asked for at one end only when the other takes more
- * and the worker's rate allows it, so that at most one piece waits here each way, and a slow reader
- * holds back the writer at the far end.
+ * One connection through the relay, with flow control. A chunk is requested from one end only when
+ * the other is ready and the worker's rate limit allows it. So at most one chunk is buffered in
+ * each direction, and a slow reader applies backpressure to the writer.
  */
 public final class Tunnel {
-    /** What a tunnel needs of the desk it belongs to. */
+    /** The clock, scheduler and accounting that the relay provides to a tunnel. */
     interface Context {
         long nanoTime();
 
-        /** Counts bytes, and says how long to wait before the next, in nanoseconds. */
-        long passed(Tunnel tunnel, int bytes);
+        /** Accounts for relayed bytes and returns the nanoseconds to wait before the next chunk. */
+        long onBytes(Tunnel tunnel, int bytes);
 
-        void later(Runnable task, long nanos);
+        void schedule(Runnable task, long nanos);
 
-        void ended(Tunnel tunnel);
+        void onClosed(Tunnel tunnel);
     }
 
-    /** One direction. */
+    /** The flow control state of one direction. */
     private static final class Direction {
         final TunnelEnd from;
         final TunnelEnd to;
-        boolean asked;
-        boolean paced;
+        boolean requested;
+        boolean throttled;
 
         Direction(TunnelEnd from, TunnelEnd to) {
             this.from = from;
             this.to = to;
         }
 
-        void goOn() {
-            if (!asked && !paced && to.isReady()) {
-                asked = true;
-                from.ask();
+        void requestNext() {
+            if (!requested && !throttled && to.isReady()) {
+                requested = true;
+                from.requestChunk();
             }
         }
     }
 
     private final String workerId;
     private final TunnelEnd caller;
-    private final Context desk;
+    private final Context context;
 
-    // Below: guarded by this.
+    // The fields below are guarded by this.
     private @Nullable TunnelEnd worker;
-    private @Nullable Direction out;
-    private @Nullable Direction back;
+    private @Nullable Direction toWorker;
+    private @Nullable Direction toCaller;
     private boolean closed;
-    private long lastNanos;
+    private long lastActivityNanos;
 
-    Tunnel(String workerId, TunnelEnd caller, Context desk) {
+    Tunnel(String workerId, TunnelEnd caller, Context context) {
         this.workerId = workerId;
         this.caller = caller;
-        this.desk = desk;
-        this.lastNanos = desk.nanoTime();
+        this.context = context;
+        this.lastActivityNanos = context.nanoTime();
     }
 
-    /** The worker that is called. */
+    /** Returns the id of the called worker. */
     String workerId() {
         return workerId;
     }
 
-    /** The worker took the call: both ends are heard from now on. False when it is too late. */
-    synchronized boolean taken(TunnelEnd end) {
+    /**
+     * Attaches the worker's end and starts reading from both ends. Returns false if the tunnel is
+     * closed or already accepted.
+     */
+    synchronized boolean accept(TunnelEnd end) {
         if (closed || worker != null) {
             return false;
         }
         worker = end;
-        Direction there = new Direction(caller, end);
-        Direction here = new Direction(end, caller);
-        out = there;
-        back = here;
-        there.goOn();
-        here.goOn();
+        Direction forward = new Direction(caller, end);
+        Direction reverse = new Direction(end, caller);
+        toWorker = forward;
+        toCaller = reverse;
+        forward.requestNext();
+        reverse.requestNext();
         return true;
     }
 
-    synchronized boolean isTaken() {
+    synchronized boolean isAccepted() {
         return worker != null;
     }
 
-    /** A piece came from an end. */
-    public synchronized void received(TunnelEnd from, ByteString data) {
-        Direction lane = lane(from);
+    /** Forwards a chunk from one end to the other. */
+    public synchronized void onChunk(TunnelEnd from, ByteString data) {
+        Direction direction = direction(from);
         if (closed) {
             return;
         }
-        if (lane == null || !lane.asked) {
-            end(breach("sent before it was asked to"));
+        if (direction == null || !direction.requested) {
+            close(protocolError("sent before it was asked to"));
             return;
         }
         if (data.isEmpty() || data.size() > Limits.MAX_RELAY_CHUNK_BYTES) {
-            end(
-                    breach(
+            close(
+                    protocolError(
                             "sent a piece of %d bytes; 1 to %d are allowed"
                                     .formatted(data.size(), Limits.MAX_RELAY_CHUNK_BYTES)));
             return;
         }
-        lane.asked = false;
-        lastNanos = desk.nanoTime();
-        lane.to.send(data);
-        long wait = desk.passed(this, data.size());
+        direction.requested = false;
+        lastActivityNanos = context.nanoTime();
+        direction.to.send(data);
+        long wait = context.onBytes(this, data.size());
         if (wait > 0) {
-            lane.paced = true;
-            desk.later(() -> unpaced(lane), wait);
+            direction.throttled = true;
+            context.schedule(() -> unthrottle(direction), wait);
         } else {
-            lane.goOn();
+            direction.requestNext();
         }
     }
 
-    private static Problem breach(String what) {
-        return Problem.of(Problem.Kind.PROTOCOL, "One end of a relayed connection " + what + ".");
+    private static Problem protocolError(String violation) {
+        return Problem.of(
+                Problem.Kind.PROTOCOL, "One end of a relayed connection " + violation + ".");
     }
 
-    private synchronized void unpaced(Direction lane) {
-        lane.paced = false;
+    private synchronized void unthrottle(Direction direction) {
+        direction.throttled = false;
         if (!closed) {
-            lane.goOn();
+            direction.requestNext();
         }
     }
 
-    /** An end takes more again. */
-    public synchronized void ready(TunnelEnd end) {
-        Direction lane = end.equals(caller) ? back : out;
-        if (!closed && lane != null) {
-            lane.goOn();
+    /** Signals that an end can accept more data. */
+    public synchronized void onReady(TunnelEnd end) {
+        Direction direction = end.equals(caller) ? toCaller : toWorker;
+        if (!closed && direction != null) {
+            direction.requestNext();
         }
     }
 
-    private @Nullable Direction lane(TunnelEnd from) {
-        return from.equals(caller) ? out : back;
+    private @Nullable Direction direction(TunnelEnd from) {
+        return from.equals(caller) ? toWorker : toCaller;
     }
 
     /**
-     * Ends it at both ends, behind what passed before.
+     * Closes both ends after the data already forwarded.
      *
-     * @param why null when one end closed in order
+     * @param error null if one end closed cleanly
      */
-    public void end(@Nullable Problem why) {
+    public void close(@Nullable Problem error) {
         synchronized (this) {
             if (closed) {
                 return;
             }
             closed = true;
-            caller.close(why);
+            caller.close(error);
             if (worker != null) {
-                worker.close(why);
+                worker.close(error);
             }
         }
-        desk.ended(this);
+        context.onClosed(this);
     }
 
-    synchronized boolean idleSince(long nanos) {
-        return lastNanos - nanos < 0;
+    synchronized boolean isIdleSince(long nanos) {
+        return lastActivityNanos - nanos < 0;
     }
 }

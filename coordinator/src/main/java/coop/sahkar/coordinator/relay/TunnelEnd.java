@@ -4,24 +4,24 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Problem;
 import org.jspecify.annotations.Nullable;
 
-/** One end of a tunnel. Its tunnel calls it, one call at a time; no call may block. */
+/** One end of a tunnel. The tunnel makes one call at a time; no method may block. */
 public interface TunnelEnd {
-    /** It is an end of this tunnel. Comes once, before any other call. */
-    void joins(Tunnel tunnel);
+    /** Binds this end to its tunnel. Called once, before any other method. */
+    void bind(Tunnel tunnel);
 
-    /** Sends a piece to whoever is at this end. */
+    /** Sends a chunk to the peer at this end. */
     void send(ByteString data);
 
-    /** Whether it takes more now; if not, {@link Tunnel#ready} follows when it does. */
+    /** True if it can accept a chunk now. Otherwise it calls {@link Tunnel#onReady} once it can. */
     boolean isReady();
 
-    /** Asks for one more piece from this end: {@link Tunnel#received} follows when it came. */
-    void ask();
+    /** Requests one more chunk from this end, to be delivered through {@link Tunnel#onChunk}. */
+    void requestChunk();
 
     /**
-     * The tunnel is over.
+     * Called when the tunnel closes.
      *
-     * @param why null when the other end closed in order
+     * @param error null if the other end closed cleanly
      */
-    void close(@Nullable Problem why);
+    void close(@Nullable Problem error);
 }

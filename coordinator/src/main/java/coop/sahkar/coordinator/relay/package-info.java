@@ -1,6 +1,6 @@
 /**
- * Carries connections to workers that can't be dialled, over streams that those workers opened
- * themselves. It reads nothing of what it carries; it counts, paces and ends it.
+ * Relays connections to workers that cannot accept inbound ones, over streams that those workers
+ * opened. The relay does not inspect the data; it only meters, paces and closes connections.
  */
 @NullMarked
 package coop.sahkar.coordinator.relay;

@@ -4,11 +4,13 @@ import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Which blocks of a model nobody serves. Pure. */
+/** Finds the layers of a model that are not served. Pure. */
 public final class Coverage {
     private Coverage() {}
 
-    /** The runs of blocks that lie in none of {@code served}, ascending. */
+    /**
+     * Returns the layer ranges that are in none of the {@code served} spans, in ascending order.
+     */
     public static List<Span> missing(int blockCount, List<Span> served) {
         boolean[] covered = new boolean[blockCount];
         for (Span span : served) {
@@ -31,18 +33,18 @@ public final class Coverage {
         return missing;
     }
 
-    /** In words: {@code blocks 0 to 3 and block 5}. */
-    public static String inWords(List<Span> spans) {
-        List<String> words = new ArrayList<>();
+    /** Formats spans for messages, such as {@code layers 0 to 3 and layer 5}. */
+    public static String describe(List<Span> spans) {
+        List<String> parts = new ArrayList<>();
         for (Span span : spans) {
-            words.add(
+            parts.add(
                     span.length() == 1
                             ? "block " + span.first()
                             : "blocks %d to %d".formatted(span.first(), span.end() - 1));
         }
-        if (words.size() <= 1) {
-            return String.join("", words);
+        if (parts.size() <= 1) {
+            return String.join("", parts);
         }
-        return String.join(", ", words.subList(0, words.size() - 1)) + " and " + words.getLast();
+        return String.join(", ", parts.subList(0, parts.size() - 1)) + " and " + parts.getLast();
     }
 }

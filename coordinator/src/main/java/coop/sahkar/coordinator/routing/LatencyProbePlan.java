@@ -16,18 +16,17 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * Which peers each worker should measure the way to: those that could be the next stage behind one
- * of its own, and from a tail the heads. Where these are more than a worker may be asked for, half
- * are the nearest it knows, and half others that change from round to round, so that in time it
- * finds those which are near. Pure.
+ * Chooses the peers whose latency each worker should measure: those that could be the next stage
+ * after one of its own, and for a tail the heads. If there are too many, half are the nearest known
+ * peers and half rotate each round, so that the worker eventually finds the nearest ones. Pure.
  */
 public final class LatencyProbePlan {
-    /** Pause between two rounds of a worker's measuring. */
+    /** The interval between a worker's measurement rounds. */
     public static final int INTERVAL_MILLIS = 10_000;
 
-    private static final int NEAREST = Limits.MAX_MEASURED_PEERS / 2;
+    private static final int NEAREST_PEERS = Limits.MAX_MEASURED_PEERS / 2;
 
-    private final SortedMap<String, SortedMap<Integer, SortedSet<String>>> byFirst =
+    private final SortedMap<String, SortedMap<Integer, SortedSet<String>>> workersByFirstBlock =
             new TreeMap<>();
     private final PoolState state;
     private final SortedMap<String, WorkerPresence> presence;
@@ -46,7 +45,8 @@ public final class LatencyProbePlan {
         for (WorkerPresence worker : presence.values()) {
             for (ShardStatus shard : worker.shards()) {
                 if (shard.serving()) {
-                    byFirst.computeIfAbsent(shard.modelId(), _ -> new TreeMap<>())
+                    workersByFirstBlock
+                            .computeIfAbsent(shard.modelId(), _ -> new TreeMap<>())
                             .computeIfAbsent(shard.span().first(), _ -> new TreeSet<>())
                             .add(worker.workerId());
                 }
@@ -55,9 +55,9 @@ public final class LatencyProbePlan {
     }
 
     /**
-     * The peers of one worker, by id.
+     * Returns the ids of the peers that a worker should measure, sorted.
      *
-     * @param round changes which of too many are measured
+     * @param round selects the rotating subset if there are too many
      */
     public List<String> peers(String workerId, long round) {
         SortedSet<String> candidates = candidates(workerId);
@@ -72,7 +72,7 @@ public final class LatencyProbePlan {
                         .sorted(
                                 Comparator.<String>comparingInt(id -> known.getOrDefault(id, 0))
                                         .thenComparing(id -> id))
-                        .limit(NEAREST)
+                        .limit(NEAREST_PEERS)
                         .toList());
         List<String> others = new ArrayList<>(candidates);
         others.sort(
@@ -96,15 +96,16 @@ public final class LatencyProbePlan {
             ModelRecord model = state.models().get(shard.modelId());
             if (shard.serving() && model != null) {
                 boolean tail = shard.span().end() == model.manifest().blockCount();
-                candidates.addAll(behind(shard.modelId(), tail ? 0 : shard.span().end()));
+                candidates.addAll(
+                        workersStartingAt(shard.modelId(), tail ? 0 : shard.span().end()));
             }
         }
         candidates.remove(workerId);
         return candidates;
     }
 
-    private Collection<String> behind(String modelId, int block) {
-        SortedMap<Integer, SortedSet<String>> spans = byFirst.get(modelId);
+    private Collection<String> workersStartingAt(String modelId, int block) {
+        SortedMap<Integer, SortedSet<String>> spans = workersByFirstBlock.get(modelId);
         SortedSet<String> workers = spans == null ? null : spans.get(block);
         return workers == null ? List.of() : workers;
     }

@@ -1,14 +1,14 @@
 package coop.sahkar.coordinator.routing;
 
-/** How far stages are from each other, as far as is known. */
+/** The known or estimated network latency between stages. */
 @FunctionalInterface
 public interface LinkCosts {
-    /** Nobody measured anything: all are equally near. */
+    /** No measurements: all links cost nothing. */
     LinkCosts NONE = (from, to) -> 0;
 
-    /** What a way that was tried and did not work costs: taken only where there is no other. */
+    /** The cost of a link that is known to be down; it is used only if there is no alternative. */
     long UNREACHABLE_MICROS = 30_000_000;
 
-    /** One way from one worker to another, in microseconds. */
+    /** Returns the one-way latency from one worker to another, in microseconds. */
     long micros(StageOffer from, StageOffer to);
 }

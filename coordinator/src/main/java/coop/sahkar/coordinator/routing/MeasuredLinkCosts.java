@@ -2,19 +2,19 @@ package coop.sahkar.coordinator.routing;
 
 import coop.sahkar.coordinator.liveness.LatencyTable;
 
-/** Distances as workers measured them, or as they are estimated from that. */
+/** Link costs from the workers' latency measurements, or estimates derived from them. */
 public record MeasuredLinkCosts(LatencyTable table, long nowMillis) implements LinkCosts {
-    /** One way between workers of one machine whose distance nobody has measured yet. */
+    /** The one-way latency assumed between workers on the same host until it is measured. */
     static final long SAME_HOST_MICROS = 100;
 
     @Override
     public long micros(StageOffer from, StageOffer to) {
-        LatencyTable.PathLatency way = table.way(from.workerId(), to.workerId(), nowMillis);
-        if (!way.reachable()) {
+        LatencyTable.PathLatency path = table.between(from.workerId(), to.workerId(), nowMillis);
+        if (!path.reachable()) {
             return UNREACHABLE_MICROS;
         }
-        boolean guess = !way.measured() && host(from).equals(host(to));
-        return guess ? SAME_HOST_MICROS : way.micros();
+        boolean unmeasuredSameHost = !path.measured() && host(from).equals(host(to));
+        return unmeasuredSameHost ? SAME_HOST_MICROS : path.micros();
     }
 
     private static String host(StageOffer offer) {

@@ -13,29 +13,29 @@ import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** Why nobody serves some blocks of a model now, in sentences: whom it waits for. Pure. */
+/** Explains why some layers of a model are not served, by naming the workers it waits for. Pure. */
 final class NotReadyReasons {
-    private static final int MOST = 3;
+    private static final int MAX_REASONS = 3;
 
     private NotReadyReasons() {}
 
     /**
-     * Looks at one model.
+     * Returns the explanation for one model.
      *
-     * @param holders at least those who hold, or work on, a part of it and are here
-     * @param missing the blocks that nobody serves; empty where only the parts do not fit together
+     * @param holders at least the connected workers that serve or are preparing a shard of it
+     * @param missing the layers that are not served; empty if the spans merely do not line up
      */
-    static String of(
+    static String explain(
             PoolState state,
             ModelRecord model,
             Collection<WorkerPresence> holders,
             List<Span> missing) {
-        Set<String> here =
+        Set<String> connected =
                 holders.stream()
-                        .filter(WorkerPresence::reports)
+                        .filter(WorkerPresence::isReporting)
                         .map(WorkerPresence::workerId)
                         .collect(Collectors.toSet());
-        List<String> excuses = new ArrayList<>();
+        List<String> reasons = new ArrayList<>();
         for (Map.Entry<String, List<AssignedShard>> assigned :
                 state.placement().assignments().entrySet()) {
             List<Span> awaited =
@@ -44,34 +44,34 @@ final class NotReadyReasons {
                             .map(AssignedShard::span)
                             .filter(span -> missing.stream().anyMatch(gap -> gap.overlaps(span)))
                             .toList();
-            if (!awaited.isEmpty() && !here.contains(assigned.getKey())) {
-                excuses.add(
+            if (!awaited.isEmpty() && !connected.contains(assigned.getKey())) {
+                reasons.add(
                         "Worker %s, which is to serve %s, is away."
-                                .formatted(assigned.getKey(), Coverage.inWords(awaited)));
+                                .formatted(assigned.getKey(), Coverage.describe(awaited)));
             }
         }
         for (WorkerPresence worker : holders) {
             for (ShardStatus shard : worker.shards()) {
                 if (shard.modelId().equals(model.id()) && !shard.serving()) {
-                    excuses.add(excuse(worker.workerId(), shard));
+                    reasons.add(describeShard(worker.workerId(), shard));
                 }
             }
         }
-        if (excuses.isEmpty()) {
+        if (reasons.isEmpty()) {
             return "Workers are about to be told to fetch them; try again in a moment.";
         }
-        return String.join(" ", excuses.subList(0, Math.min(MOST, excuses.size())));
+        return String.join(" ", reasons.subList(0, Math.min(MAX_REASONS, reasons.size())));
     }
 
-    private static String excuse(String workerId, ShardStatus shard) {
-        String blocks = Coverage.inWords(List.of(shard.span()));
+    private static String describeShard(String workerId, ShardStatus shard) {
+        String layers = Coverage.describe(List.of(shard.span()));
         return switch (shard.phase()) {
             case FETCHING ->
-                    "Worker %s is fetching %s (%d %%).".formatted(workerId, blocks, percent(shard));
-            case LOADING -> "Worker %s is loading %s.".formatted(workerId, blocks);
-            case DRAINING -> "Worker %s is giving up %s.".formatted(workerId, blocks);
+                    "Worker %s is fetching %s (%d %%).".formatted(workerId, layers, percent(shard));
+            case LOADING -> "Worker %s is loading %s.".formatted(workerId, layers);
+            case DRAINING -> "Worker %s is giving up %s.".formatted(workerId, layers);
             case FAILED ->
-                    "Worker %s failed with %s: %s".formatted(workerId, blocks, shard.failure());
+                    "Worker %s failed with %s: %s".formatted(workerId, layers, shard.failure());
             case SERVING -> "";
         };
     }

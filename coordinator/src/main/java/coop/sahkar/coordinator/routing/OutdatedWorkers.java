@@ -7,21 +7,23 @@ import java.util.List;
 import java.util.SortedSet;
 import java.util.stream.Collectors;
 
-/** The holders of a model that a request cannot use, because they lack extended sampling. */
+/** The workers of a model that a request cannot use because they lack extended sampling. */
 record OutdatedWorkers(SortedSet<String> ids) {
     private static final int MAX_NAMED = 8;
 
     /**
+     * Finds the outdated workers of a model.
+     *
      * @param extendedSampling whether the request needs it; if not, every worker qualifies
      */
-    static OutdatedWorkers of(Liveness attendance, String modelId, boolean extendedSampling) {
+    static OutdatedWorkers of(Liveness liveness, String modelId, boolean extendedSampling) {
         return new OutdatedWorkers(
                 extendedSampling
-                        ? attendance.leases().withoutExtendedSampling(modelId)
+                        ? liveness.leases().withoutExtendedSampling(modelId)
                         : Collections.emptySortedSet());
     }
 
-    /** The offers of all other workers. */
+    /** Returns the offers of all other workers. */
     List<StageOffer> removeFrom(List<StageOffer> offers) {
         return offers.stream().filter(offer -> !ids.contains(offer.workerId())).toList();
     }
@@ -37,7 +39,7 @@ record OutdatedWorkers(SortedSet<String> ids) {
                         problem.retryAfterMillis());
     }
 
-    /** A sentence for error messages. */
+    /** Returns upgrade advice for error messages. */
     String advice() {
         String named = ids.stream().limit(MAX_NAMED).collect(Collectors.joining(", "));
         return "These workers are too old for the request's samplers and need an upgrade: %s%s."

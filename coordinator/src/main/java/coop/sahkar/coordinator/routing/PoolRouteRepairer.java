@@ -24,44 +24,49 @@ import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Repairs routes from what is replicated and what workers report, and has them signed. */
+/**
+ * Selects replacement routes from the replicated state and worker reports, and signs tickets for
+ * them.
+ */
 public final class PoolRouteRepairer implements RouteRepairer {
     private static final int RETRY_MILLIS = 1000;
 
     private final PoolView pool;
-    private final Liveness attendance;
+    private final Liveness liveness;
     private final LatencyTable latencies;
     private final RecentLosses losses;
     private final Function<String, String> shortfalls;
-    private final TicketSealer seal;
+    private final TicketSealer sealer;
     private final LongSupplier unixMillis;
 
     /**
-     * @param losses whom heads lost lately
-     * @param shortfalls why a model, by id, cannot be placed whole; empty when it can
-     * @param unixMillis the time that tickets expire by
+     * Creates a repairer.
+     *
+     * @param losses workers that heads recently reported lost
+     * @param shortfalls why a model, by id, cannot be fully placed; empty if it can
+     * @param unixMillis the clock for ticket expiry
      */
     public PoolRouteRepairer(
             PoolView pool,
-            Liveness attendance,
+            Liveness liveness,
             LatencyTable latencies,
             RecentLosses losses,
             Function<String, String> shortfalls,
-            TicketSealer seal,
+            TicketSealer sealer,
             LongSupplier unixMillis) {
         this.pool = pool;
-        this.attendance = attendance;
+        this.liveness = liveness;
         this.latencies = latencies;
         this.losses = losses;
         this.shortfalls = shortfalls;
-        this.seal = seal;
+        this.sealer = sealer;
         this.unixMillis = unixMillis;
     }
 
     @Override
-    public RouteResult repair(RepairQuery wish) {
+    public RouteResult repair(RepairQuery request) {
         PoolState state = pool.state();
-        Ticket current = wish.current();
+        Ticket current = request.current();
         ModelRecord model = state.models().get(current.modelId());
         if (model == null) {
             return new RouteResult.NoRoute(
@@ -70,34 +75,36 @@ public final class PoolRouteRepairer implements RouteRepairer {
                             "The model %s is not published any more."
                                     .formatted(current.modelId())));
         }
-        wish.lost().forEach(id -> losses.lost(current, id, attendance.clockMillis()));
-        List<RouteStage> surviving = surviving(state, current, wish.lost());
-        SortedMap<String, WorkerPresence> holders = attendance.holders(model.id());
+        request.lost().forEach(id -> losses.recordLoss(current, id, liveness.clockMillis()));
+        List<RouteStage> surviving = surviving(state, current, request.lost());
+        SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
         List<StageOffer> all = outdated(current).removeFrom(StageOffers.of(state, model, holders));
-        List<StageOffer> offers = without(all, wish.lost());
-        List<StageOffer> staying = StageOffers.staying(offers, holders);
+        List<StageOffer> offers = without(all, request.lost());
+        List<StageOffer> staying = StageOffers.withoutLeaving(offers, holders);
         Optional<List<StageOffer>> route =
-                route(wish, surviving, staying).or(() -> route(wish, surviving, offers));
+                route(request, surviving, staying).or(() -> route(request, surviving, offers));
         if (route.isPresent()) {
-            return new RouteResult.Found(sign(state, current, route.get(), wish.epoch()));
+            return new RouteResult.Found(sign(state, current, route.get(), request.epoch()));
         }
         return new RouteResult.NoRoute(
                 outdated(current)
-                        .explain(none(state, model, surviving, offers, current.maxPositions())),
-                prospect(state, wish, surviving, all));
+                        .explain(
+                                explainNoRoute(
+                                        state, model, surviving, offers, current.maxPositions())),
+                outlook(state, request, surviving, all));
     }
 
     private OutdatedWorkers outdated(Ticket current) {
-        return OutdatedWorkers.of(attendance, current.modelId(), current.extendedSampling());
+        return OutdatedWorkers.of(liveness, current.modelId(), current.extendedSampling());
     }
 
-    private List<RouteStage> surviving(PoolState state, Ticket current, Set<String> without) {
+    private List<RouteStage> surviving(PoolState state, Ticket current, Set<String> excluded) {
         Set<String> outdated = outdated(current).ids();
         return current.stages().stream()
                 .filter(stage -> !outdated.contains(stage.workerId()))
-                .filter(stage -> !without.contains(stage.workerId()))
-                .filter(stage -> holds(attendance.of(stage.workerId()), current, stage))
-                .map(stage -> where(state, attendance.of(stage.workerId()), stage))
+                .filter(stage -> !excluded.contains(stage.workerId()))
+                .filter(stage -> stillHoldsSession(liveness.of(stage.workerId()), current, stage))
+                .map(stage -> withCurrentEndpoint(state, liveness.of(stage.workerId()), stage))
                 .toList();
     }
 
@@ -105,111 +112,125 @@ public final class PoolRouteRepairer implements RouteRepairer {
         return offers.stream().filter(offer -> !workers.contains(offer.workerId())).toList();
     }
 
-    private RouteOutlook prospect(
-            PoolState state, RepairQuery wish, List<RouteStage> surviving, List<StageOffer> all) {
-        if (wish.head() == RepairQuery.HeadPolicy.STAYS) {
-            if (route(wish, surviving, without(all, wish.lost()), false).isPresent()) {
+    private RouteOutlook outlook(
+            PoolState state,
+            RepairQuery request,
+            List<RouteStage> surviving,
+            List<StageOffer> all) {
+        if (request.headPolicy() == RepairQuery.HeadPolicy.KEEP) {
+            if (route(request, surviving, without(all, request.lost()), false).isPresent()) {
                 return RouteOutlook.ANOTHER_HEAD;
             }
-        } else if (acquitted(state, wish, all)) {
+        } else if (hasRouteViaSuspects(state, request, all)) {
             return RouteOutlook.HEALING;
         }
-        return healing(state, wish.current().modelId());
+        return recoveryOutlook(state, request.current().modelId());
     }
 
     /**
-     * Whether a route leads through workers that count as lost but report as ever: where much
-     * happens at once the wrong one is blamed. They count as lost for a while only.
+     * True if a route exists through workers that are reported lost but still send reports. With
+     * several simultaneous failures the wrong worker can be blamed; it counts as lost only for a
+     * while.
      */
-    private boolean acquitted(PoolState state, RepairQuery wish, List<StageOffer> all) {
-        Set<String> away =
-                wish.lost().stream()
-                        .filter(id -> attendance.of(id).standing() != State.HERE)
+    private boolean hasRouteViaSuspects(
+            PoolState state, RepairQuery request, List<StageOffer> all) {
+        Set<String> offline =
+                request.lost().stream()
+                        .filter(id -> liveness.of(id).state() != State.CONNECTED)
                         .collect(Collectors.toSet());
-        return route(wish, surviving(state, wish.current(), away), without(all, away), false)
+        return route(
+                        request,
+                        surviving(state, request.current(), offline),
+                        without(all, offline),
+                        false)
                 .isPresent();
     }
 
     private Optional<List<StageOffer>> route(
-            RepairQuery wish, List<RouteStage> surviving, List<StageOffer> offers) {
-        return switch (wish.head()) {
-            case STAYS -> route(wish, surviving, offers, true);
-            case MAY_GO -> route(wish, surviving, offers, false);
-            case SHOULD_GO ->
-                    withoutHead(wish, surviving, offers)
-                            .or(() -> route(wish, surviving, offers, false));
+            RepairQuery request, List<RouteStage> surviving, List<StageOffer> offers) {
+        return switch (request.headPolicy()) {
+            case KEEP -> route(request, surviving, offers, true);
+            case MAY_REPLACE -> route(request, surviving, offers, false);
+            case PREFER_REPLACE ->
+                    withoutHead(request, surviving, offers)
+                            .or(() -> route(request, surviving, offers, false));
         };
     }
 
     private Optional<List<StageOffer>> withoutHead(
-            RepairQuery wish, List<RouteStage> surviving, List<StageOffer> offers) {
-        String head = wish.current().head().workerId();
+            RepairQuery request, List<RouteStage> surviving, List<StageOffer> offers) {
+        String head = request.current().head().workerId();
         return route(
-                wish,
+                request,
                 surviving.stream().filter(stage -> !stage.workerId().equals(head)).toList(),
                 without(offers, Set.of(head)),
                 false);
     }
 
     private Optional<List<StageOffer>> route(
-            RepairQuery wish,
+            RepairQuery request,
             List<RouteStage> surviving,
             List<StageOffer> offers,
             boolean keepHead) {
-        Ticket current = wish.current();
-        long seed = current.session().low() + wish.epoch();
+        Ticket current = request.current();
+        long seed = current.session().low() + request.epoch();
         RouteCriteria terms =
                 RouteCriteria.of(current.maxPositions(), List.of(), 0, seed)
-                        .with(several(current, surviving));
-        long now = attendance.clockMillis();
-        LinkCosts distances = losses.over(new MeasuredLinkCosts(latencies, now), now);
+                        .withMultiStage(multiStageWorkers(current, surviving));
+        long now = liveness.clockMillis();
+        LinkCosts linkCosts = losses.withPenalties(new MeasuredLinkCosts(latencies, now), now);
         return RepairRouter.route(
-                current.blockCount(), surviving, offers, keepHead, terms, distances);
-    }
-
-    /** Of a worker that this coordinator has not heard of yet, the route tells whether it can. */
-    private SortedSet<String> several(Ticket current, List<RouteStage> surviving) {
-        SortedMap<String, WorkerPresence> holders = attendance.holders(current.modelId());
-        SortedSet<String> several = StageOffers.several(pool.state(), holders);
-        long workers = current.stages().stream().map(RouteStage::workerId).distinct().count();
-        if (workers < current.stages().size()) {
-            surviving.forEach(stage -> several.add(stage.workerId()));
-        }
-        return several;
-    }
-
-    private RouteOutlook healing(PoolState state, String modelId) {
-        boolean underway =
-                RecoveryCheck.underway(
-                        state,
-                        modelId,
-                        attendance::of,
-                        shortfalls.apply(modelId),
-                        attendance.clockMillis());
-        return underway ? RouteOutlook.HEALING : RouteOutlook.NONE;
+                current.blockCount(), surviving, offers, keepHead, terms, linkCosts);
     }
 
     /**
-     * Whether a worker is likely to hold its part of a session still. What this coordinator has not
-     * heard of yet, because it has just started, the head knows better.
+     * Returns the multi-stage workers. For a worker that has not reported to this coordinator yet,
+     * the current route shows whether it is one.
      */
-    private static boolean holds(WorkerPresence worker, Ticket current, RouteStage stage) {
-        return switch (worker.standing()) {
-            case HERE, LEAVING ->
-                    worker.shards().stream().anyMatch(shard -> is(shard, current, stage));
+    private SortedSet<String> multiStageWorkers(Ticket current, List<RouteStage> surviving) {
+        SortedMap<String, WorkerPresence> holders = liveness.holders(current.modelId());
+        SortedSet<String> multiStage = StageOffers.multiStageWorkers(pool.state(), holders);
+        long workers = current.stages().stream().map(RouteStage::workerId).distinct().count();
+        if (workers < current.stages().size()) {
+            surviving.forEach(stage -> multiStage.add(stage.workerId()));
+        }
+        return multiStage;
+    }
+
+    private RouteOutlook recoveryOutlook(PoolState state, String modelId) {
+        boolean recovering =
+                RecoveryCheck.isRecovering(
+                        state,
+                        modelId,
+                        liveness::of,
+                        shortfalls.apply(modelId),
+                        liveness.clockMillis());
+        return recovering ? RouteOutlook.HEALING : RouteOutlook.NONE;
+    }
+
+    /**
+     * True if the worker probably still holds its part of the session. If this coordinator just
+     * started and has no report from it, the head's view is trusted.
+     */
+    private static boolean stillHoldsSession(
+            WorkerPresence worker, Ticket current, RouteStage stage) {
+        return switch (worker.state()) {
+            case CONNECTED, LEAVING ->
+                    worker.shards().stream().anyMatch(shard -> servesStage(shard, current, stage));
             case AWAITED -> true;
-            case BROKEN_OFF, GONE -> false;
+            case DISCONNECTED, GONE -> false;
         };
     }
 
-    private static boolean is(ShardStatus shard, Ticket current, RouteStage stage) {
+    private static boolean servesStage(ShardStatus shard, Ticket current, RouteStage stage) {
         return shard.modelId().equals(current.modelId())
                 && shard.span().equals(stage.span())
                 && (shard.serving() || shard.phase() == ShardStatus.Phase.DRAINING);
     }
 
-    /** A worker that came back may be reached elsewhere. */
-    private static RouteStage where(PoolState state, WorkerPresence presence, RouteStage stage) {
+    /** Updates a stage's endpoint, which may have changed if the worker reconnected. */
+    private static RouteStage withCurrentEndpoint(
+            PoolState state, WorkerPresence presence, RouteStage stage) {
         WorkerRecord worker = state.workers().get(stage.workerId());
         if (presence.reach() == Reach.RELAYED) {
             return new RouteStage(stage.workerId(), presence.relayEndpoint(), stage.span());
@@ -236,11 +257,11 @@ public final class PoolRouteRepairer implements RouteRepairer {
                         unixMillis.getAsLong() + state.policy().ticketLifetimeMillis(),
                         state.placement().generation(),
                         current.extendedSampling());
-        attendance.leases().rerouted(current, next, attendance.clockMillis());
-        return new SignedRoute(seal.seal(next));
+        liveness.leases().onRerouted(current, next, liveness.clockMillis());
+        return new SignedRoute(sealer.seal(next));
     }
 
-    private Problem none(
+    private Problem explainNoRoute(
             PoolState state,
             ModelRecord model,
             List<RouteStage> surviving,
@@ -250,30 +271,32 @@ public final class PoolRouteRepairer implements RouteRepairer {
         List<Span> missing = missing(model, surviving, offers);
         if (!missing.isEmpty()) {
             String shortfall = shortfalls.apply(model.id());
-            String what =
+            String message =
                     "No other worker serves %s of %s now. %s"
                             .formatted(
-                                    Coverage.inWords(missing),
+                                    Coverage.describe(missing),
                                     name,
                                     shortfall.isEmpty()
-                                            ? NotReadyReasons.of(
+                                            ? NotReadyReasons.explain(
                                                     state,
                                                     model,
-                                                    attendance.holders(model.id()).values(),
+                                                    liveness.holders(model.id()).values(),
                                                     missing)
                                             : shortfall);
-            return new Problem(Problem.Kind.MODEL_INCOMPLETE, what, "", RETRY_MILLIS);
+            return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
         }
-        List<StageOffer> roomy =
-                offers.stream().filter(offer -> offer.empty().hasRoom(positions)).toList();
-        List<Span> cramped = missing(model, surviving, roomy);
-        String why =
-                cramped.isEmpty()
+        List<StageOffer> largeEnough =
+                offers.stream()
+                        .filter(offer -> offer.withoutLoad().hasCapacity(positions))
+                        .toList();
+        List<Span> tooSmall = missing(model, surviving, largeEnough);
+        String message =
+                tooSmall.isEmpty()
                         ? "The workers that are left for %s are full, or their parts do not fit together."
                                 .formatted(name)
                         : "The workers that are left for %s of %s have less room than the %d tokens that this session may take."
-                                .formatted(Coverage.inWords(cramped), name, positions);
-        return new Problem(Problem.Kind.OVERLOADED, why, "", RETRY_MILLIS);
+                                .formatted(Coverage.describe(tooSmall), name, positions);
+        return new Problem(Problem.Kind.OVERLOADED, message, "", RETRY_MILLIS);
     }
 
     private static List<Span> missing(

@@ -22,119 +22,126 @@ import java.util.SortedSet;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
-/** Draws routes from what is replicated and what workers report, and has them signed. */
+/** Selects routes from the replicated state and worker reports, and signs tickets for them. */
 public final class PoolRouteSelector implements RouteSelector {
     private static final int RETRY_MILLIS = 1000;
 
     private final PoolView pool;
-    private final Liveness attendance;
+    private final Liveness liveness;
     private final LatencyTable latencies;
     private final RecentLosses losses;
     private final Function<String, String> shortfalls;
-    private final TicketSealer seal;
-    private final Supplier<SessionId> sessions;
+    private final TicketSealer sealer;
+    private final Supplier<SessionId> sessionIds;
     private final PoolClock clock;
 
     /**
-     * @param latencies what workers measured
-     * @param losses whom heads lost lately
-     * @param shortfalls why a model, by id, cannot be placed whole; empty when it can
-     * @param sessions draws ids of new sessions
-     * @param clock the time that tickets expire by
+     * Creates a selector.
+     *
+     * @param latencies the workers' measurements
+     * @param losses workers that heads recently reported lost
+     * @param shortfalls why a model, by id, cannot be fully placed; empty if it can
+     * @param sessionIds generates ids for new sessions
+     * @param clock the clock for ticket expiry
      */
     public PoolRouteSelector(
             PoolView pool,
-            Liveness attendance,
+            Liveness liveness,
             LatencyTable latencies,
             RecentLosses losses,
             Function<String, String> shortfalls,
-            TicketSealer seal,
-            Supplier<SessionId> sessions,
+            TicketSealer sealer,
+            Supplier<SessionId> sessionIds,
             PoolClock clock) {
         this.pool = pool;
-        this.attendance = attendance;
+        this.liveness = liveness;
         this.latencies = latencies;
         this.losses = losses;
         this.shortfalls = shortfalls;
-        this.seal = seal;
-        this.sessions = sessions;
+        this.sealer = sealer;
+        this.sessionIds = sessionIds;
         this.clock = clock;
     }
 
     @Override
-    public RouteResult draw(RouteQuery wish) {
+    public RouteResult select(RouteQuery request) {
         PoolState state = pool.state();
-        List<ModelRecord> found = state.modelsNamed(wish.model());
+        List<ModelRecord> found = state.modelsNamed(request.model());
         if (found.size() != 1) {
-            return new RouteResult.NoRoute(noSuchModel(wish.model(), found, state));
+            return new RouteResult.NoRoute(noSuchModel(request.model(), found, state));
         }
         ModelRecord model = found.getFirst();
-        if (model.gone(clock.earliestUnixMillis())) {
+        if (model.isWithdrawn(clock.earliestUnixMillis())) {
             return new RouteResult.NoRoute(withdrawn(model));
         }
         int limit = state.contextLength(model);
-        if (wish.positions() > limit) {
+        if (request.positions() > limit) {
             return new RouteResult.NoRoute(
-                    tooLong(model, wish.positions(), "at most %d are allowed".formatted(limit)));
+                    tooLong(model, request.positions(), "at most %d are allowed".formatted(limit)));
         }
-        SortedMap<String, WorkerPresence> holders = attendance.holders(model.id());
-        List<StageOffer> all = offers(state, model, holders, wish);
+        SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
+        List<StageOffer> all = offers(state, model, holders, request);
         OutdatedWorkers outdated =
-                OutdatedWorkers.of(attendance, model.id(), !wish.extendedSampling().isEmpty());
+                OutdatedWorkers.of(liveness, model.id(), !request.extendedSampling().isEmpty());
         List<StageOffer> offers = outdated.removeFrom(all);
-        SortedSet<String> several = StageOffers.several(state, holders);
-        int wanted =
-                wish.positions() > 0
-                        ? wish.positions()
-                        : Math.min(limit, mostPositions(model, offers, several, limit));
-        SessionId id = wish.session() == null ? sessions.get() : wish.session();
+        SortedSet<String> multiStage = StageOffers.multiStageWorkers(state, holders);
+        int positions =
+                request.positions() > 0
+                        ? request.positions()
+                        : Math.min(limit, maxPositions(model, offers, multiStage, limit));
+        SessionId id = request.session() == null ? sessionIds.get() : request.session();
         RouteCriteria terms =
-                RouteCriteria.of(wanted, wish.prefer(), RouteQuery.KEPT_STAGE_MICROS, id.low())
-                        .with(several);
-        long now = attendance.clockMillis();
-        LinkCosts distances = losses.over(new MeasuredLinkCosts(latencies, now), now);
+                RouteCriteria.of(
+                                positions,
+                                request.prefer(),
+                                RouteQuery.AFFINITY_BONUS_MICROS,
+                                id.low())
+                        .withMultiStage(multiStage);
+        long now = liveness.clockMillis();
+        LinkCosts linkCosts = losses.withPenalties(new MeasuredLinkCosts(latencies, now), now);
         int blocks = model.manifest().blockCount();
         Optional<Router.Route> route =
-                Router.route(blocks, StageOffers.staying(offers, holders), terms, distances)
-                        .or(() -> Router.route(blocks, offers, terms, distances));
+                Router.route(blocks, StageOffers.withoutLeaving(offers, holders), terms, linkCosts)
+                        .or(() -> Router.route(blocks, offers, terms, linkCosts));
         if (route.isEmpty()) {
             boolean needsUpgrade =
-                    !passes(model, offers, several, 0) && passes(model, all, several, 0);
+                    !hasRoute(model, offers, multiStage, 0) && hasRoute(model, all, multiStage, 0);
             return new RouteResult.NoRoute(
                     needsUpgrade
-                            ? unsupported(wish.extendedSampling(), outdated)
-                            : whyNone(state, model, offers, several, wanted));
+                            ? unsupported(request.extendedSampling(), outdated)
+                            : explainNoRoute(state, model, offers, multiStage, positions));
         }
         List<StageOffer> stages = route.get().stages();
-        return new RouteResult.Found(sign(state, model, stages, id, wish, wanted));
+        return new RouteResult.Found(sign(state, model, stages, id, request, positions));
     }
 
     private List<StageOffer> offers(
             PoolState state,
             ModelRecord model,
             SortedMap<String, WorkerPresence> holders,
-            RouteQuery wish) {
-        SessionId session = wish.session();
+            RouteQuery request) {
+        SessionId session = request.session();
         return StageOffers.of(state, model, holders).stream()
-                .filter(o -> !wish.avoid().contains(o.workerId()))
-                .map(o -> session == null ? o : o.toHolder(held(o, session, model)))
+                .filter(o -> !request.avoid().contains(o.workerId()))
+                .map(o ->
+                        session == null ? o : o.plusReserved(reservedPositions(o, session, model)))
                 .toList();
     }
 
-    private int held(StageOffer offer, SessionId session, ModelRecord model) {
+    private int reservedPositions(StageOffer offer, SessionId session, ModelRecord model) {
         ShardKey shard = new ShardKey(model.id(), offer.span());
-        return attendance.leases().held(offer.workerId(), session, shard);
+        return liveness.leases().reservedPositions(offer.workerId(), session, shard);
     }
 
     @Override
-    public boolean gone(String workerId) {
+    public boolean isGone(String workerId) {
         return !pool.state().workers().containsKey(workerId)
-                || attendance.of(workerId).standing() == State.GONE;
+                || liveness.of(workerId).state() == State.GONE;
     }
 
     @Override
     public void release(Ticket ticket) {
-        attendance.leases().released(ticket);
+        liveness.leases().onReleased(ticket);
     }
 
     private SignedRoute sign(
@@ -142,7 +149,7 @@ public final class PoolRouteSelector implements RouteSelector {
             ModelRecord model,
             List<StageOffer> route,
             SessionId session,
-            RouteQuery wish,
+            RouteQuery request,
             int positions) {
         List<RouteStage> stages =
                 route.stream()
@@ -151,48 +158,54 @@ public final class PoolRouteSelector implements RouteSelector {
         Ticket ticket =
                 new Ticket(
                         session,
-                        wish.epoch() + 1,
+                        request.epoch() + 1,
                         model.id(),
                         model.manifest().blockCount(),
                         stages,
-                        wish.mark(),
+                        request.cacheScope(),
                         positions,
                         clock.latestUnixMillis() + state.policy().ticketLifetimeMillis(),
                         state.placement().generation(),
-                        !wish.extendedSampling().isEmpty());
-        attendance.leases().drawn(ticket, attendance.clockMillis());
-        return new SignedRoute(seal.seal(ticket));
+                        !request.extendedSampling().isEmpty());
+        liveness.leases().onRouted(ticket, liveness.clockMillis());
+        return new SignedRoute(sealer.seal(ticket));
     }
 
-    /** Positions of the longest session that a chain has room for when it is empty. */
-    private static int mostPositions(
-            ModelRecord model, List<StageOffer> offers, SortedSet<String> several, int otherwise) {
-        List<StageOffer> empty = offers.stream().map(StageOffer::empty).toList();
+    /** Returns the positions of the longest session that some chain can hold when it is empty. */
+    private static int maxPositions(
+            ModelRecord model,
+            List<StageOffer> offers,
+            SortedSet<String> multiStage,
+            int fallback) {
+        List<StageOffer> unloaded = offers.stream().map(StageOffer::withoutLoad).toList();
         return offers.stream()
                 .map(StageOffer::kvCells)
                 .filter(cells -> cells > 0)
                 .distinct()
                 .sorted(Comparator.reverseOrder())
-                .filter(cells -> passes(model, empty, several, cells))
+                .filter(cells -> hasRoute(model, unloaded, multiStage, cells))
                 .findFirst()
-                .orElse(otherwise);
+                .orElse(fallback);
     }
 
-    private static boolean passes(
-            ModelRecord model, List<StageOffer> offers, SortedSet<String> several, int positions) {
-        RouteCriteria terms = RouteCriteria.room(positions).with(several);
+    private static boolean hasRoute(
+            ModelRecord model,
+            List<StageOffer> offers,
+            SortedSet<String> multiStage,
+            int positions) {
+        RouteCriteria terms = RouteCriteria.capacityOnly(positions).withMultiStage(multiStage);
         int blocks = model.manifest().blockCount();
         return Router.route(blocks, offers, terms, LinkCosts.NONE).isPresent();
     }
 
-    private Problem whyNone(
+    private Problem explainNoRoute(
             PoolState state,
             ModelRecord model,
             List<StageOffer> offers,
-            SortedSet<String> several,
+            SortedSet<String> multiStage,
             int positions) {
-        List<StageOffer> empty = offers.stream().map(StageOffer::empty).toList();
-        if (passes(model, empty, several, positions)) {
+        List<StageOffer> unloaded = offers.stream().map(StageOffer::withoutLoad).toList();
+        if (hasRoute(model, unloaded, multiStage, positions)) {
             return new Problem(
                     Problem.Kind.OVERLOADED,
                     "Every worker chain of %s is full now; try again in a moment."
@@ -200,20 +213,20 @@ public final class PoolRouteSelector implements RouteSelector {
                     "",
                     RETRY_MILLIS);
         }
-        if (passes(model, offers, several, 0)) {
-            int most = mostPositions(model, offers, several, positions);
+        if (hasRoute(model, offers, multiStage, 0)) {
+            int max = maxPositions(model, offers, multiStage, positions);
             return tooLong(
-                    model, positions, "the workers' caches hold at most %d now".formatted(most));
+                    model, positions, "the workers' caches hold at most %d now".formatted(max));
         }
         Readiness readiness =
                 Readiness.of(
-                        state, model, attendance.holders(model.id()), shortfalls.apply(model.id()));
-        String words =
+                        state, model, liveness.holders(model.id()), shortfalls.apply(model.id()));
+        String message =
                 readiness.ready()
                         ? "No chain of workers is left for %s once the failed ones are left out."
                                 .formatted(model.manifest().name())
                         : readiness.explanation();
-        return new Problem(Problem.Kind.MODEL_INCOMPLETE, words, "", RETRY_MILLIS);
+        return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
     }
 
     private static Problem unsupported(List<String> parameters, OutdatedWorkers outdated) {
@@ -237,31 +250,31 @@ public final class PoolRouteSelector implements RouteSelector {
                 "Model %s was withdrawn on %s, as had been announced; GET /v1/models lists others."
                         .formatted(
                                 model.manifest().name(),
-                                Instant.ofEpochMilli(model.goneAtMillis())),
+                                Instant.ofEpochMilli(model.withdrawnAtMillis())),
                 "model",
                 0);
     }
 
     private static Problem noSuchModel(String model, List<ModelRecord> found, PoolState state) {
-        String shown = model.substring(0, Math.min(120, model.length()));
+        String truncated = model.substring(0, Math.min(120, model.length()));
         if (found.size() > 1) {
             return Problem.inField(
                     "model",
                     "Several models are called %s; use one of the ids: %s"
                             .formatted(
-                                    shown,
+                                    truncated,
                                     String.join(
                                             ", ", found.stream().map(ModelRecord::id).toList())));
         }
         List<String> names =
                 state.models().values().stream().map(m -> m.manifest().name()).distinct().toList();
-        String there =
+        String available =
                 names.isEmpty()
                         ? "none is published yet"
                         : "there are: " + String.join(", ", names);
         return new Problem(
                 Problem.Kind.MODEL_NOT_FOUND,
-                "No model \"%s\" is published; %s".formatted(shown, there),
+                "No model \"%s\" is published; %s".formatted(truncated, available),
                 "model",
                 0);
     }

@@ -7,14 +7,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A worker that a route had better use.
+ * A worker that a route should prefer because it has the session's KV cache.
  *
- * @param span its shard that holds the session, or its beginning: another of its shards holds
- *     nothing of that; null if any will do
+ * @param span the shard that holds the session or its shared prefix, as the worker's other shards
+ *     do not; null for any shard
  */
 public record PreferredStage(String workerId, @Nullable Span span) {
-    /** Whoever was a stage of a route. */
-    public static List<PreferredStage> along(Ticket route) {
+    /** Returns the stages of an earlier route. */
+    public static List<PreferredStage> fromRoute(Ticket route) {
         return route.stages().stream().map(PreferredStage::of).toList();
     }
 
@@ -22,8 +22,8 @@ public record PreferredStage(String workerId, @Nullable Span span) {
         return new PreferredStage(stage.workerId(), stage.span());
     }
 
-    /** Whether it is that one, in that shard. */
-    boolean is(StageOffer offer) {
+    /** True if the offer is for this worker and shard. */
+    boolean matches(StageOffer offer) {
         return workerId.equals(offer.workerId()) && (span == null || span.equals(offer.span()));
     }
 }

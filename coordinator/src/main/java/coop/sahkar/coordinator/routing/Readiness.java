@@ -9,13 +9,12 @@ import java.util.SortedMap;
 import java.util.stream.IntStream;
 
 /**
- * Whether a model can be used now.
+ * Whether a model can serve requests now.
  *
- * @param ready whether a chain covers it
- * @param holders how many workers serve the block that fewest serve; 0 when not ready
- * @param missing blocks that no worker serves
- * @param explanation what keeps it from being ready and what would help, in a sentence or two;
- *     empty when ready
+ * @param ready whether a complete route exists
+ * @param holders the number of workers that serve the least replicated layer; 0 if not ready
+ * @param missing layers that no worker serves
+ * @param explanation why it is not ready and what would help; empty if ready
  */
 public record Readiness(boolean ready, int holders, List<Span> missing, String explanation) {
     public Readiness {
@@ -23,9 +22,9 @@ public record Readiness(boolean ready, int holders, List<Span> missing, String e
     }
 
     /**
-     * Looks at one model.
+     * Checks one model.
      *
-     * @param shortfall why it cannot be placed whole; empty when it can
+     * @param shortfall why it cannot be fully placed; empty if it can
      */
     public static Readiness of(
             PoolState state,
@@ -34,30 +33,32 @@ public record Readiness(boolean ready, int holders, List<Span> missing, String e
             String shortfall) {
         List<StageOffer> offers = StageOffers.of(state, model, presence);
         int blocks = model.manifest().blockCount();
-        RouteCriteria anyRoom = RouteCriteria.room(0).with(StageOffers.several(state, presence));
-        if (Router.route(blocks, offers, anyRoom, LinkCosts.NONE).isPresent()) {
-            return new Readiness(true, fewest(blocks, offers), List.of(), "");
+        RouteCriteria anyCapacity =
+                RouteCriteria.capacityOnly(0)
+                        .withMultiStage(StageOffers.multiStageWorkers(state, presence));
+        if (Router.route(blocks, offers, anyCapacity, LinkCosts.NONE).isPresent()) {
+            return new Readiness(true, minReplicas(blocks, offers), List.of(), "");
         }
         List<Span> missing =
                 Coverage.missing(blocks, offers.stream().map(StageOffer::span).toList());
         String name = model.manifest().name();
-        String what =
+        String summary =
                 missing.isEmpty()
                         ? "%s is being rearranged among the workers.".formatted(name)
                         : "No worker serves %s of %s (%d in all)."
-                                .formatted(Coverage.inWords(missing), name, blocks);
-        String why =
+                                .formatted(Coverage.describe(missing), name, blocks);
+        String reason =
                 shortfall.isEmpty()
-                        ? NotReadyReasons.of(state, model, presence.values(), missing)
+                        ? NotReadyReasons.explain(state, model, presence.values(), missing)
                         : shortfall;
-        return new Readiness(false, 0, missing, (what + " " + why).strip());
+        return new Readiness(false, 0, missing, (summary + " " + reason).strip());
     }
 
-    private static int fewest(int blocks, List<StageOffer> offers) {
-        return IntStream.range(0, blocks).map(block -> holders(block, offers)).min().orElse(0);
+    private static int minReplicas(int blocks, List<StageOffer> offers) {
+        return IntStream.range(0, blocks).map(block -> replicaCount(block, offers)).min().orElse(0);
     }
 
-    private static int holders(int block, List<StageOffer> offers) {
+    private static int replicaCount(int block, List<StageOffer> offers) {
         return (int)
                 offers.stream()
                         .filter(offer -> offer.span().contains(block))

@@ -11,36 +11,35 @@ import java.util.Map;
 import java.util.function.Function;
 
 /**
- * Whether the pool is on its way to serve a model in another manner than now, so that waiting is
- * worth while. Pure.
+ * Decides whether the pool is about to change how it serves a model, so that waiting is worthwhile.
+ * Pure.
  *
- * <p>It is as long as the placement in force counts on a worker that is not here, or that has
- * fallen silent, or on a shard that is not served yet: then a new placement is due, or a worker
- * fetches and loads. It is not when the last plan found no room for the model, nor when everything
- * is as it should be.
+ * <p>That is the case while the active placement relies on a worker that is offline or silent, or
+ * on a shard that is not served yet: either a new placement is due, or a worker is downloading or
+ * loading. It is not the case if the last plan found no capacity for the model, or if all is well.
  */
 final class RecoveryCheck {
-    /** Reports that a worker may miss before a new placement is expected. */
-    private static final int MISSED_REPORTS = 2;
+    /** The number of reports a worker may miss before a new placement is expected. */
+    private static final int MAX_MISSED_REPORTS = 2;
 
     private RecoveryCheck() {}
 
     /**
-     * Looks at one model.
+     * True if recovery is in progress for the model.
      *
-     * @param attendance how a worker fares
-     * @param shortfall why the model cannot be placed whole; empty when it can
+     * @param liveness returns a worker's status by id
+     * @param shortfall why the model cannot be fully placed; empty if it can
      */
-    static boolean underway(
+    static boolean isRecovering(
             PoolState state,
             String modelId,
-            Function<String, WorkerPresence> attendance,
+            Function<String, WorkerPresence> liveness,
             String shortfall,
             long nowMillis) {
         if (!shortfall.isEmpty()) {
             return false;
         }
-        long silentMillis = (long) MISSED_REPORTS * state.policy().reportIntervalMillis();
+        long maxSilenceMillis = (long) MAX_MISSED_REPORTS * state.policy().reportIntervalMillis();
         for (Map.Entry<String, List<AssignedShard>> assigned :
                 state.placement().assignments().entrySet()) {
             List<AssignedShard> shards =
@@ -48,12 +47,12 @@ final class RecoveryCheck {
             if (shards.isEmpty()) {
                 continue;
             }
-            WorkerPresence worker = attendance.apply(assigned.getKey());
+            WorkerPresence worker = liveness.apply(assigned.getKey());
             boolean settled =
-                    worker.standing() == State.HERE
+                    worker.state() == State.CONNECTED
                             && worker.reach() != Reach.TESTING
-                            && nowMillis - worker.lastHeardMillis() <= silentMillis
-                            && shards.stream().allMatch(shard -> settled(worker, shard));
+                            && nowMillis - worker.lastHeardMillis() <= maxSilenceMillis
+                            && shards.stream().allMatch(shard -> isSettled(worker, shard));
             if (!settled) {
                 return true;
             }
@@ -61,8 +60,10 @@ final class RecoveryCheck {
         return false;
     }
 
-    /** Whether a shard is served, or has failed, which a plan had its say about. */
-    private static boolean settled(WorkerPresence worker, AssignedShard assigned) {
+    /**
+     * True if the shard is served, or has failed, which the planner has already taken into account.
+     */
+    private static boolean isSettled(WorkerPresence worker, AssignedShard assigned) {
         return worker.shards().stream()
                 .filter(shard -> shard.modelId().equals(assigned.modelId()))
                 .filter(shard -> shard.span().equals(assigned.span()))

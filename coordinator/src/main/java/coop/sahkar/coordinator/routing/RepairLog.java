@@ -10,22 +10,23 @@ import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 
 /**
- * The repairs this coordinator has heard of: how many, and the last few of them. Soft state. A
- * repair may be asked of one coordinator and seen to work by another; one that got its route and of
- * which no complaint came for {@link #QUIET_MILLIS} is taken for finished, one without for failed.
+ * Counts the route repairs seen by this coordinator and keeps the most recent ones. Soft state. A
+ * repair may be requested from one coordinator and observed to succeed by another. So after {@link
+ * #QUIET_MILLIS} without a further request, a repair that got a route counts as finished and one
+ * without counts as failed.
  */
 public final class RepairLog implements RepairTracker {
-    /** Repairs remembered one by one; older ones are only counted. */
-    public static final int KEPT = 100;
+    /** Older repairs are only counted. */
+    public static final int MAX_HISTORY = 100;
 
-    /** Heads ask for a route again well within this while one does not work. */
+    /** While a route does not work, heads request a new one well within this time. */
     static final long QUIET_MILLIS = 15_000;
 
-    /** How far a repair is. */
+    /** The status of a repair. */
     public enum Status {
-        /** The session got a route, or one is looked for. */
+        /** The session got a route or is waiting for one. */
         RUNNING,
-        /** The session goes on. */
+        /** The session resumed. */
         FINISHED,
         /** The session got no route, or one that did not work. */
         FAILED
@@ -34,18 +35,18 @@ public final class RepairLog implements RepairTracker {
     /**
      * One repair.
      *
-     * @param agoMillis when it began
+     * @param agoMillis the time since it began
      * @param modelId {@code name@digest}
-     * @param epoch the epoch it leads to
-     * @param lost workers taken for lost
-     * @param cause what the head noticed; where it failed, why
+     * @param epoch the epoch of the new route
+     * @param lost workers presumed lost
+     * @param cause what the head observed, or why the repair failed
      */
     public record Entry(
             long agoMillis,
             String modelId,
             int epoch,
             List<String> lost,
-            Status stage,
+            Status status,
             String cause) {
         public Entry {
             lost = List.copyOf(lost);
@@ -53,16 +54,16 @@ public final class RepairLog implements RepairTracker {
     }
 
     /**
-     * All that is known.
+     * A snapshot of the log.
      *
-     * @param running repairs under way
-     * @param finished repairs after which the session went on, since the start
-     * @param failed repairs that did not help, since the start
-     * @param last the last {@link #KEPT}, newest first
+     * @param running repairs in progress
+     * @param finished successful repairs since startup
+     * @param failed failed repairs since startup
+     * @param recent the last {@link #MAX_HISTORY} repairs, newest first
      */
-    public record View(int running, long finished, long failed, List<Entry> last) {
+    public record View(int running, long finished, long failed, List<Entry> recent) {
         public View {
-            last = List.copyOf(last);
+            recent = List.copyOf(recent);
         }
     }
 
@@ -75,11 +76,11 @@ public final class RepairLog implements RepairTracker {
         final SessionId session;
         final String modelId;
         final int epoch;
-        final long begunMillis;
+        final long startedMillis;
         List<String> lost;
-        long askedMillis;
-        Status stage = Status.RUNNING;
-        boolean routeless;
+        long lastRequestMillis;
+        Status status = Status.RUNNING;
+        boolean waitingForRoute;
         String cause;
 
         Repair(
@@ -88,18 +89,20 @@ public final class RepairLog implements RepairTracker {
                 int epoch,
                 List<String> lost,
                 String cause,
-                long begunMillis) {
+                long startedMillis) {
             this.session = session;
             this.modelId = modelId;
             this.epoch = epoch;
             this.lost = List.copyOf(lost);
-            this.cause = bounded(cause);
-            this.begunMillis = begunMillis;
-            this.askedMillis = begunMillis;
+            this.cause = truncate(cause);
+            this.startedMillis = startedMillis;
+            this.lastRequestMillis = startedMillis;
         }
     }
 
     /**
+     * Creates an empty log.
+     *
      * @param clockMillis a monotonic clock
      */
     public RepairLog(LongSupplier clockMillis) {
@@ -107,127 +110,130 @@ public final class RepairLog implements RepairTracker {
     }
 
     @Override
-    public synchronized void begun(
+    public synchronized void onStarted(
             SessionId session, String modelId, int epoch, List<String> lost, String cause) {
         long now = clockMillis.getAsLong();
         for (Repair earlier : newestFirst) {
-            if (!earlier.session.equals(session) || earlier.stage != Status.RUNNING) {
+            if (!earlier.session.equals(session) || earlier.status != Status.RUNNING) {
                 continue;
             }
             if (earlier.epoch == epoch) {
-                again(earlier, lost, cause, now);
+                markRetried(earlier, lost, cause, now);
                 return;
             }
             if (earlier.epoch < epoch) {
-                close(earlier, quiet(earlier, now) ? outcome(earlier) : Status.FAILED);
+                complete(earlier, isQuiet(earlier, now) ? outcome(earlier) : Status.FAILED);
             }
         }
         newestFirst.addFirst(new Repair(session, modelId, epoch, lost, cause, now));
-        if (newestFirst.size() > KEPT) {
+        if (newestFirst.size() > MAX_HISTORY) {
             Repair oldest = newestFirst.removeLast();
-            close(oldest, outcome(oldest));
+            complete(oldest, outcome(oldest));
         }
     }
 
-    /** The same repair is asked for again: there was no route. */
-    private static void again(Repair repair, List<String> lost, String cause, long nowMillis) {
-        repair.askedMillis = nowMillis;
-        repair.routeless = false;
+    /** Records that the same repair was requested again because there was no route. */
+    private static void markRetried(
+            Repair repair, List<String> lost, String cause, long nowMillis) {
+        repair.lastRequestMillis = nowMillis;
+        repair.waitingForRoute = false;
         repair.lost = List.copyOf(lost);
-        repair.cause = bounded(cause);
+        repair.cause = truncate(cause);
     }
 
     private static Status outcome(Repair repair) {
-        return repair.routeless ? Status.FAILED : Status.FINISHED;
+        return repair.waitingForRoute ? Status.FAILED : Status.FINISHED;
     }
 
     @Override
-    public synchronized void finished(SessionId session, int epoch) {
+    public synchronized void onFinished(SessionId session, int epoch) {
         for (Repair repair : newestFirst) {
             if (repair.session.equals(session) && repair.epoch <= epoch) {
-                close(repair, Status.FINISHED);
+                complete(repair, Status.FINISHED);
             }
         }
     }
 
     @Override
-    public synchronized void noRoute(SessionId session, int epoch, String why) {
+    public synchronized void onNoRoute(SessionId session, int epoch, String reason) {
         for (Repair repair : newestFirst) {
-            boolean runs = repair.stage == Status.RUNNING && repair.epoch == epoch;
-            if (runs && repair.session.equals(session)) {
-                repair.routeless = true;
-                repair.cause = bounded(why);
+            boolean running = repair.status == Status.RUNNING && repair.epoch == epoch;
+            if (running && repair.session.equals(session)) {
+                repair.waitingForRoute = true;
+                repair.cause = truncate(reason);
             }
         }
     }
 
     @Override
-    public synchronized String waitsFor(SessionId session) {
+    public synchronized String noRouteReason(SessionId session) {
         for (Repair repair : newestFirst) {
             if (repair.session.equals(session)) {
-                return repair.stage == Status.RUNNING && repair.routeless ? repair.cause : "";
+                return repair.status == Status.RUNNING && repair.waitingForRoute
+                        ? repair.cause
+                        : "";
             }
         }
         return "";
     }
 
     @Override
-    public synchronized void ended(SessionId session, boolean well) {
+    public synchronized void onSessionEnded(SessionId session, boolean succeeded) {
         Predicate<Repair> running =
-                repair -> repair.stage == Status.RUNNING && repair.session.equals(session);
-        if (well) {
-            newestFirst.removeIf(running.and(repair -> repair.routeless));
+                repair -> repair.status == Status.RUNNING && repair.session.equals(session);
+        if (succeeded) {
+            newestFirst.removeIf(running.and(repair -> repair.waitingForRoute));
         }
         newestFirst.stream()
                 .filter(running)
-                .forEach(repair -> close(repair, well ? Status.FINISHED : Status.FAILED));
+                .forEach(repair -> complete(repair, succeeded ? Status.FINISHED : Status.FAILED));
     }
 
     @Override
-    public synchronized boolean superseded(SessionId session, int epoch) {
+    public synchronized boolean isSuperseded(SessionId session, int epoch) {
         return newestFirst.stream()
                 .anyMatch(repair -> repair.epoch > epoch && repair.session.equals(session));
     }
 
-    private void close(Repair repair, Status stage) {
-        if (repair.stage != Status.RUNNING) {
+    private void complete(Repair repair, Status status) {
+        if (repair.status != Status.RUNNING) {
             return;
         }
-        repair.stage = stage;
-        if (stage == Status.FAILED) {
+        repair.status = status;
+        if (status == Status.FAILED) {
             failed++;
         } else {
             finished++;
         }
     }
 
-    /** What to show at this moment. */
+    /** Returns a snapshot, first completing repairs that have gone quiet. */
     public synchronized View view() {
         long now = clockMillis.getAsLong();
-        List<Entry> last = new ArrayList<>(newestFirst.size());
+        List<Entry> recent = new ArrayList<>(newestFirst.size());
         int running = 0;
         for (Repair repair : newestFirst) {
-            if (quiet(repair, now)) {
-                close(repair, outcome(repair));
+            if (isQuiet(repair, now)) {
+                complete(repair, outcome(repair));
             }
-            running += repair.stage == Status.RUNNING ? 1 : 0;
-            last.add(
+            running += repair.status == Status.RUNNING ? 1 : 0;
+            recent.add(
                     new Entry(
-                            now - repair.begunMillis,
+                            now - repair.startedMillis,
                             repair.modelId,
                             repair.epoch,
                             repair.lost,
-                            repair.stage,
+                            repair.status,
                             repair.cause));
         }
-        return new View(running, finished, failed, last);
+        return new View(running, finished, failed, recent);
     }
 
-    private static boolean quiet(Repair repair, long now) {
-        return now - repair.askedMillis >= QUIET_MILLIS;
+    private static boolean isQuiet(Repair repair, long now) {
+        return now - repair.lastRequestMillis >= QUIET_MILLIS;
     }
 
-    private static String bounded(String sentence) {
-        return sentence.substring(0, Math.min(sentence.length(), Limits.MAX_ERROR_CHARS));
+    private static String truncate(String message) {
+        return message.substring(0, Math.min(message.length(), Limits.MAX_ERROR_CHARS));
     }
 }

@@ -4,22 +4,22 @@ import coop.sahkar.proto.Ticket;
 import java.util.Set;
 
 /**
- * What the next route of a running session is wanted for.
+ * A request for the next route of a running session.
  *
  * @param current the session's newest route
- * @param lost ids of workers not to use
- * @param epoch number of the route to draw, greater than that of {@code current}
- * @param head what may become of a head that is not lost
+ * @param lost the ids of workers to avoid
+ * @param epoch the epoch of the new route, greater than that of {@code current}
+ * @param headPolicy whether a surviving head may be replaced
  */
-public record RepairQuery(Ticket current, Set<String> lost, int epoch, HeadPolicy head) {
-    /** What may become of the head. */
+public record RepairQuery(Ticket current, Set<String> lost, int epoch, HeadPolicy headPolicy) {
+    /** Whether a surviving head may be replaced. */
     public enum HeadPolicy {
-        /** It stays: it asks, and drives the session. */
-        STAYS,
-        /** Another may have the session, where no route keeps this one. */
-        MAY_GO,
-        /** It found no route for itself: its worker is used only where there is no other route. */
-        SHOULD_GO
+        /** The head stays: it made the request and drives the session. */
+        KEEP,
+        /** Another head may take over if no route keeps this one. */
+        MAY_REPLACE,
+        /** The head found no route for itself; its worker is used only as a last resort. */
+        PREFER_REPLACE
     }
 
     public RepairQuery {

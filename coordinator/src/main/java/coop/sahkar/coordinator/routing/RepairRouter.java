@@ -8,24 +8,25 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * Finds the next route of a session that has lost a part of its route. Pure.
+ * Finds the next route of a session that lost part of its route. Pure.
  *
- * <p>Goals, in this order: the surviving stages stay, since they hold the session's positions, and
- * where nobody else can, one of their workers takes what is lost, too; where what is lost cannot be
- * replaced alone, because the pool is cut otherwise by now, as many of them as the cheapest route
- * will have; the head, which drives the session, goes last, and only where that is allowed.
+ * <p>In order of preference: all surviving stages stay, since they hold the session's KV cache, and
+ * if no other worker can take the lost span, a surviving worker takes it too. If the lost span
+ * cannot be replaced on its own because the model is now split differently, the cheapest route
+ * keeps as many survivors as it can use. The head, which drives the session, is replaced last and
+ * only if that is allowed.
  */
 final class RepairRouter {
     private RepairRouter() {}
 
     /**
-     * The next route.
+     * Finds the next route.
      *
-     * @param surviving stages of the present route that are still good, in order
-     * @param offers what workers offer, lost ones left out
+     * @param surviving the healthy stages of the current route, in order
+     * @param offers the available shards, excluding lost workers
      * @param keepHead whether a surviving head must stay
-     * @param terms above all the room that a stage must have which is new to the session
-     * @return its stages in order; empty when there is none
+     * @param terms chiefly the KV capacity that a new stage must have
+     * @return the stages in order; empty if there is no route
      */
     static Optional<List<StageOffer>> route(
             int blockCount,
@@ -33,62 +34,65 @@ final class RepairRouter {
             List<StageOffer> offers,
             boolean keepHead,
             RouteCriteria terms,
-            LinkCosts distances) {
-        List<StageOffer> kept = surviving.stream().map(RepairRouter::kept).toList();
-        Set<String> keeping =
+            LinkCosts linkCosts) {
+        List<StageOffer> kept = surviving.stream().map(RepairRouter::asOffer).toList();
+        Set<String> keptWorkers =
                 surviving.stream().map(RouteStage::workerId).collect(Collectors.toSet());
         List<StageOffer> exact = new ArrayList<>(kept);
         offers.stream()
-                .filter(offer -> !keeping.contains(offer.workerId()))
+                .filter(offer -> !keptWorkers.contains(offer.workerId()))
                 .filter(offer -> surviving.stream().noneMatch(s -> s.span().overlaps(offer.span())))
                 .forEach(exact::add);
         Optional<List<StageOffer>> replaced =
-                Router.route(blockCount, exact, terms, distances).map(Router.Route::stages);
+                Router.route(blockCount, exact, terms, linkCosts).map(Router.Route::stages);
         boolean headKept = kept.stream().anyMatch(stage -> stage.span().isHead());
-        return replaced.or(() -> beside(blockCount, kept, offers, terms, distances))
-                .or(() -> recut(blockCount, kept, offers, headKept, terms, distances))
+        return replaced.or(() -> routeReusingWorkers(blockCount, kept, offers, terms, linkCosts))
+                .or(() -> routeWithNewSplit(blockCount, kept, offers, headKept, terms, linkCosts))
                 .or(() ->
                         headKept && !keepHead
-                                ? recut(blockCount, kept, offers, false, terms, distances)
+                                ? routeWithNewSplit(
+                                        blockCount, kept, offers, false, terms, linkCosts)
                                 : Optional.empty());
     }
 
-    /** All that survive stay, and workers of theirs may take what is lost. */
-    private static Optional<List<StageOffer>> beside(
+    /** Keeps all survivors and lets their workers serve the lost spans too. */
+    private static Optional<List<StageOffer>> routeReusingWorkers(
             int blockCount,
             List<StageOffer> kept,
             List<StageOffer> offers,
             RouteCriteria terms,
-            LinkCosts distances) {
+            LinkCosts linkCosts) {
         List<StageOffer> all = new ArrayList<>(kept);
         offers.stream()
                 .filter(offer -> kept.stream().noneMatch(s -> s.span().overlaps(offer.span())))
                 .forEach(all::add);
-        return Router.route(blockCount, all, terms, distances).map(Router.Route::stages);
+        return Router.route(blockCount, all, terms, linkCosts).map(Router.Route::stages);
     }
 
-    private static Optional<List<StageOffer>> recut(
+    private static Optional<List<StageOffer>> routeWithNewSplit(
             int blockCount,
             List<StageOffer> kept,
             List<StageOffer> offers,
             boolean headKept,
             RouteCriteria terms,
-            LinkCosts distances) {
+            LinkCosts linkCosts) {
         List<StageOffer> all = new ArrayList<>(kept);
         offers.stream()
                 .filter(offer -> !(headKept && offer.span().isHead()))
-                .filter(offer -> kept.stream().noneMatch(stage -> same(stage, offer)))
+                .filter(offer -> kept.stream().noneMatch(stage -> isSameShard(stage, offer)))
                 .forEach(all::add);
-        return Router.route(blockCount, all, terms, distances).map(Router.Route::stages);
+        return Router.route(blockCount, all, terms, linkCosts).map(Router.Route::stages);
     }
 
-    /** A surviving stage has reserved its room, and costs nothing new. */
-    private static StageOffer kept(RouteStage stage) {
+    /**
+     * Converts a surviving stage to an offer. Its capacity is already reserved, so it adds no cost.
+     */
+    private static StageOffer asOffer(RouteStage stage) {
         return new StageOffer(
                 stage.workerId(), stage.endpoint(), stage.span(), 0, 0, StageOffer.UNKNOWN, 0, 0);
     }
 
-    private static boolean same(StageOffer one, StageOffer other) {
+    private static boolean isSameShard(StageOffer one, StageOffer other) {
         return one.workerId().equals(other.workerId()) && one.span().equals(other.span());
     }
 }

@@ -4,43 +4,44 @@ import coop.sahkar.proto.SessionId;
 import java.util.List;
 
 /**
- * Hears of the repairs of running generations, so that people can see them. Thread-safe; every
- * method returns at once. A coordinator that answers a head's call for a repair says {@link #begun}
- * and, where it has no route to give, {@link #noRoute}; the gateway that sees the generation go on
- * says {@link #finished}, and {@link #ended} when it is over.
+ * Tracks the repairs of running generations for status displays. Thread-safe; no method blocks. A
+ * coordinator that handles a head's repair request calls {@link #onStarted} and, if it has no
+ * route, {@link #onNoRoute}. The gateway calls {@link #onFinished} when the generation resumes and
+ * {@link #onSessionEnded} when it is over.
  */
 public interface RepairTracker {
     /**
-     * A session needs another route. An earlier repair of it that still ran has not helped; asked
-     * again for the same epoch it is the same repair.
+     * Records that a session needs a new route. An earlier repair of it that is still running has
+     * failed; a repeated request for the same epoch is the same repair.
      *
      * @param modelId {@code name@digest}
-     * @param epoch the epoch that the session is to have afterwards
-     * @param lost ids of the workers taken for lost
-     * @param cause what the head noticed, in a sentence
+     * @param epoch the epoch of the new route
+     * @param lost the ids of the workers presumed lost
+     * @param cause what the head observed
      */
-    void begun(SessionId session, String modelId, int epoch, List<String> lost, String cause);
+    void onStarted(SessionId session, String modelId, int epoch, List<String> lost, String cause);
 
-    /** The session goes on, with this epoch or a later one. */
-    void finished(SessionId session, int epoch);
+    /** Records that the session resumed at this epoch or a later one. */
+    void onFinished(SessionId session, int epoch);
 
     /**
-     * There is no route for the session now; it may be asked for again.
+     * Records that there is no route for the session now; the request may be repeated.
      *
-     * @param why in a sentence
+     * @param reason a message for users
      */
-    void noRoute(SessionId session, int epoch, String why);
+    void onNoRoute(SessionId session, int epoch, String reason);
 
-    /** Why there is no route for the session now, in a sentence; empty if there is one. */
-    String waitsFor(SessionId session);
+    /** Returns why the session has no route now; empty if it has one. */
+    String noRouteReason(SessionId session);
 
     /**
-     * The session is over.
+     * Records that the session is over.
      *
-     * @param well whether it came to its end: then it did without the routes that were not found
+     * @param succeeded whether it completed normally, in which case repairs that found no route
+     *     were not needed
      */
-    void ended(SessionId session, boolean well);
+    void onSessionEnded(SessionId session, boolean succeeded);
 
-    /** Whether a session has gone, or is about to go, another way than to this epoch. */
-    boolean superseded(SessionId session, int epoch);
+    /** True if the session has moved, or is about to move, to a later epoch. */
+    boolean isSuperseded(SessionId session, int epoch);
 }

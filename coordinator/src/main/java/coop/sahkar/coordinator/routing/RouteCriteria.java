@@ -5,38 +5,39 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 
 /**
- * What a route is wanted for.
+ * The constraints and preferences of a route search.
  *
- * @param positions KV positions every stage must have room for
- * @param prefer workers that hold a part of the session, or of its beginning, already
- * @param keptStageMicros what keeping one of them is worth, in microseconds per token: a route
- *     without it must be faster by more than this to be taken
- * @param seed decides between replicas that cost nearly the same
- * @param several workers that can be several stages of a route, if all of it are among them
+ * @param positions the free KV positions that every stage needs
+ * @param prefer workers that already hold part of the session or its shared prefix
+ * @param affinityBonusMicros the bonus for keeping one of them, in microseconds per token; a route
+ *     without it must be faster by more than this
+ * @param seed breaks ties between replicas of nearly equal cost
+ * @param multiStageWorkers workers that can serve several stages of a route made up only of such
+ *     workers
  */
 public record RouteCriteria(
         int positions,
         List<PreferredStage> prefer,
-        long keptStageMicros,
+        long affinityBonusMicros,
         long seed,
-        SortedSet<String> several) {
+        SortedSet<String> multiStageWorkers) {
     public RouteCriteria {
         prefer = List.copyOf(prefer);
-        several = new TreeSet<>(several);
+        multiStageWorkers = new TreeSet<>(multiStageWorkers);
     }
 
-    /** Room for so many positions, and nothing else. */
-    static RouteCriteria room(int positions) {
+    /** Returns criteria that require only this many free positions. */
+    static RouteCriteria capacityOnly(int positions) {
         return new RouteCriteria(positions, List.of(), 0, 0, new TreeSet<>());
     }
 
     static RouteCriteria of(
-            int positions, List<PreferredStage> prefer, long keptMicros, long seed) {
-        return new RouteCriteria(positions, prefer, keptMicros, seed, new TreeSet<>());
+            int positions, List<PreferredStage> prefer, long bonusMicros, long seed) {
+        return new RouteCriteria(positions, prefer, bonusMicros, seed, new TreeSet<>());
     }
 
-    /** The same where these workers can be several stages. */
-    RouteCriteria with(SortedSet<String> severalStages) {
-        return new RouteCriteria(positions, prefer, keptStageMicros, seed, severalStages);
+    /** Returns a copy in which these workers can serve several stages. */
+    RouteCriteria withMultiStage(SortedSet<String> workerIds) {
+        return new RouteCriteria(positions, prefer, affinityBonusMicros, seed, workerIds);
     }
 }

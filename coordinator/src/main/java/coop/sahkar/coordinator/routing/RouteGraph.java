@@ -9,27 +9,27 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The stages of one model and the ways between them, laid out so that one head after another can be
- * tried. Where no worker may stand twice in a route, the shortest way to a stage may use one that
- * is needed later; so the few best ways to each stage are kept where a worker has several shards.
- * Elsewhere one is enough, and exact. Owned by one thread.
+ * A graph of one model's candidate stages and the links between them, built once and searched for
+ * each head. If a worker may appear only once in a route, the shortest path to a stage may use a
+ * worker that is needed later. So when some worker has several shards, the best few paths to each
+ * stage are kept; otherwise one is enough and the result is exact. Confined to one thread.
  */
 final class RouteGraph {
-    /** Ways kept to each stage where a worker offers several. */
-    private static final int WAYS_KEPT = 8;
+    /** Applies when a worker offers several shards. */
+    private static final int MAX_PATHS_PER_NODE = 8;
 
     private final int blockCount;
     private final List<StageNode> nodes;
-    private final LinkCosts distances;
+    private final LinkCosts linkCosts;
     private final int[][] next;
     private final long[][] nextMicros;
-    private final int kept;
+    private final int pathsPerNode;
 
-    /** A way from the head to a stage, that one included. */
-    record PartialRoute(long micros, StageNode node, @Nullable PartialRoute before, int length) {
+    /** A path from the head up to and including one stage. */
+    record PartialRoute(long micros, StageNode node, @Nullable PartialRoute previous, int length) {
         boolean uses(String workerId) {
-            for (PartialRoute way = this; way != null; way = way.before) {
-                if (way.node.offer().workerId().equals(workerId)) {
+            for (PartialRoute path = this; path != null; path = path.previous) {
+                if (path.node.offer().workerId().equals(workerId)) {
                     return true;
                 }
             }
@@ -38,36 +38,38 @@ final class RouteGraph {
 
         List<StageOffer> stages() {
             List<StageOffer> stages = new ArrayList<>(length);
-            for (PartialRoute way = this; way != null; way = way.before) {
-                stages.add(way.node.offer());
+            for (PartialRoute path = this; path != null; path = path.previous) {
+                stages.add(path.node.offer());
             }
             return stages.reversed();
         }
 
-        String names() {
+        String workerIds() {
             return String.join(" ", stages().stream().map(StageOffer::workerId).toList());
         }
     }
 
     /**
-     * @param nodes by their first block, ascending
-     * @param several whether a worker may be several stages
+     * Builds the graph.
+     *
+     * @param nodes sorted by first layer
+     * @param multiStage whether a worker may serve several stages
      */
-    RouteGraph(int blockCount, List<StageNode> nodes, LinkCosts distances, boolean several) {
+    RouteGraph(int blockCount, List<StageNode> nodes, LinkCosts linkCosts, boolean multiStage) {
         this.blockCount = blockCount;
         this.nodes = nodes;
-        this.distances = distances;
+        this.linkCosts = linkCosts;
         this.next = new int[nodes.size()][];
         this.nextMicros = new long[nodes.size()][];
         long workers = nodes.stream().map(node -> node.offer().workerId()).distinct().count();
-        this.kept = several || workers == nodes.size() ? 1 : WAYS_KEPT;
+        this.pathsPerNode = multiStage || workers == nodes.size() ? 1 : MAX_PATHS_PER_NODE;
         int[] firstAt = firstAt();
         for (int i = 0; i < nodes.size(); i++) {
             connect(i, firstAt);
         }
     }
 
-    /** Index of the first node whose span begins at a block or behind it, for every block. */
+    /** Returns, for each layer, the index of the first node whose span begins at or after it. */
     private int[] firstAt() {
         int[] firstAt = new int[blockCount + 1];
         int node = 0;
@@ -90,65 +92,67 @@ final class RouteGraph {
         for (int i = 0; i < count; i++) {
             StageNode to = nodes.get(first + i);
             next[from][i] = first + i;
-            nextMicros[from][i] = to.micros() + distances.micros(offer, to.offer());
+            nextMicros[from][i] = to.micros() + linkCosts.micros(offer, to.offer());
         }
     }
 
-    /** The best whole route that begins with this head. */
+    /** Returns the cheapest complete route that starts at this head. */
     Optional<PartialRoute> bestFrom(StageNode head) {
-        List<List<PartialRoute>> ways =
+        List<List<PartialRoute>> paths =
                 new ArrayList<>(Collections.nCopies(nodes.size(), List.of()));
-        ways.set(nodes.indexOf(head), List.of(new PartialRoute(head.micros(), head, null, 1)));
+        paths.set(nodes.indexOf(head), List.of(new PartialRoute(head.micros(), head, null, 1)));
         PartialRoute best = null;
         for (int i = 0; i < nodes.size(); i++) {
             boolean tail = nodes.get(i).offer().span().end() == blockCount;
-            for (PartialRoute way : ways.get(i)) {
+            for (PartialRoute path : paths.get(i)) {
                 if (tail) {
-                    best = better(best, closed(way, head));
+                    best = cheaper(best, withReturnHop(path, head));
                 } else {
-                    extend(ways, i, way);
+                    extend(paths, i, path);
                 }
             }
         }
         return Optional.ofNullable(best);
     }
 
-    private void extend(List<List<PartialRoute>> ways, int from, PartialRoute way) {
-        if (way.length() == Limits.MAX_STAGES) {
+    private void extend(List<List<PartialRoute>> paths, int from, PartialRoute path) {
+        if (path.length() == Limits.MAX_STAGES) {
             return;
         }
         for (int k = 0; k < next[from].length; k++) {
             int to = next[from][k];
             StageNode node = nodes.get(to);
-            long micros = way.micros() + nextMicros[from][k];
-            List<PartialRoute> known = ways.get(to);
-            boolean helps = known.size() < kept || micros < known.getLast().micros();
-            if (helps && (kept == 1 || !way.uses(node.offer().workerId()))) {
-                ways.set(to, with(known, new PartialRoute(micros, node, way, way.length() + 1)));
+            long micros = path.micros() + nextMicros[from][k];
+            List<PartialRoute> known = paths.get(to);
+            boolean improves = known.size() < pathsPerNode || micros < known.getLast().micros();
+            if (improves && (pathsPerNode == 1 || !path.uses(node.offer().workerId()))) {
+                paths.set(
+                        to, insert(known, new PartialRoute(micros, node, path, path.length() + 1)));
             }
         }
     }
 
-    private List<PartialRoute> with(List<PartialRoute> known, PartialRoute more) {
-        if (kept == 1) {
-            return List.of(more);
+    private List<PartialRoute> insert(List<PartialRoute> known, PartialRoute candidate) {
+        if (pathsPerNode == 1) {
+            return List.of(candidate);
         }
         List<PartialRoute> all = new ArrayList<>(known);
-        all.add(more);
+        all.add(candidate);
         all.sort(Comparator.comparingLong(PartialRoute::micros));
-        return all.size() > kept ? all.subList(0, kept) : all;
+        return all.size() > pathsPerNode ? all.subList(0, pathsPerNode) : all;
     }
 
-    /** With the way of the token from the tail back to the head. */
-    private PartialRoute closed(PartialRoute way, StageNode head) {
-        if (way.length() == 1) {
-            return way;
+    /** Adds the hop that returns the sampled token from the tail to the head. */
+    private PartialRoute withReturnHop(PartialRoute path, StageNode head) {
+        if (path.length() == 1) {
+            return path;
         }
-        long back = distances.micros(way.node().offer(), head.offer());
-        return new PartialRoute(way.micros() + back, way.node(), way.before(), way.length());
+        long returnMicros = linkCosts.micros(path.node().offer(), head.offer());
+        return new PartialRoute(
+                path.micros() + returnMicros, path.node(), path.previous(), path.length());
     }
 
-    private static PartialRoute better(@Nullable PartialRoute one, PartialRoute other) {
+    private static PartialRoute cheaper(@Nullable PartialRoute one, PartialRoute other) {
         return one == null || other.micros() < one.micros() ? other : one;
     }
 }

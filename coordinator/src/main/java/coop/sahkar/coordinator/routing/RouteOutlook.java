@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.routing;
 
-/** What may be hoped for where there is no route now. */
+/** Whether a route can be expected when there is none now. */
 public enum RouteOutlook {
-    /** Nothing that is known here: whoever asks again hopes for a worker that returns. */
+    /** No recovery is known; a retry succeeds only if a worker returns. */
     NONE,
-    /** The placement is being changed, or is about to be, so that the model is served again. */
+    /** The placement is changing, or about to change, so that the model is served again. */
     HEALING,
-    /** There is no route that keeps the session's head, but one that begins elsewhere. */
+    /** No route keeps the session's head, but there is one with a different head. */
     ANOTHER_HEAD
 }

@@ -6,18 +6,19 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What somebody wants a route for.
+ * A request for a route.
  *
- * @param model a model's id, or a name that only one model has
- * @param positions most positions the session will hold, prompt and answer together; 0 when
- *     unknown: as many as model, policy and KV caches allow
- * @param avoid ids of workers not to use
- * @param prefer workers to keep unless a route without them is clearly faster: they hold the
- *     session, or its beginning, already
- * @param session the session to draw another route for; null for a new one
- * @param epoch the epoch of that session's last route (the new one is 1 more); 0 for a new one
- * @param mark what tickets say of whom the session is for; empty for nobody in particular. Workers
- *     learn it, and share what they hold among sessions that bear the same
+ * @param model a model id, or a name that only one model has
+ * @param positions the session's maximum prompt and completion tokens; 0 if unknown, meaning as
+ *     many as the model, policy and KV caches allow
+ * @param avoid the ids of workers not to use
+ * @param prefer workers to keep unless a route without them is clearly faster, because they hold
+ *     the session or its shared prefix
+ * @param session the session to reroute; null for a new one
+ * @param epoch the epoch of that session's last route, which the new route increments; 0 for a new
+ *     session
+ * @param cacheScope identifies the session's owner in tickets; empty for none. Workers share cached
+ *     prefixes among sessions with the same value
  * @param extendedSampling the request's parameters that need workers with extended sampling
  */
 public record RouteQuery(
@@ -27,14 +28,14 @@ public record RouteQuery(
         List<PreferredStage> prefer,
         @Nullable SessionId session,
         int epoch,
-        String mark,
+        String cacheScope,
         List<String> extendedSampling) {
 
     /**
-     * What keeping a stage that holds the session is worth, in microseconds per token: a fifth of a
-     * second of recomputing, spread over the next few tokens.
+     * The bonus for keeping a stage that holds the session, in microseconds per token: 200 ms of
+     * recomputation spread over the next few tokens.
      */
-    static final long KEPT_STAGE_MICROS = 50_000;
+    static final long AFFINITY_BONUS_MICROS = 50_000;
 
     public RouteQuery {
         avoid = Set.copyOf(avoid);
@@ -42,7 +43,7 @@ public record RouteQuery(
         extendedSampling = List.copyOf(extendedSampling);
     }
 
-    /** A request that workers of any release can serve. */
+    /** Creates a request that workers of any release can serve. */
     public RouteQuery(
             String model,
             int positions,
@@ -50,38 +51,45 @@ public record RouteQuery(
             List<PreferredStage> prefer,
             @Nullable SessionId session,
             int epoch,
-            String mark) {
-        this(model, positions, avoid, prefer, session, epoch, mark, List.of());
+            String cacheScope) {
+        this(model, positions, avoid, prefer, session, epoch, cacheScope, List.of());
     }
 
-    /** A first route for a new session. */
-    public static RouteQuery fresh(String model, int positions) {
+    /** Returns a request for the first route of a new session. */
+    public static RouteQuery newSession(String model, int positions) {
         return new RouteQuery(model, positions, Set.of(), List.of(), null, 0, "");
     }
 
-    /** The same, to go on in a session that rests where {@code holders} are. */
-    public RouteQuery goingOnIn(SessionId resting, int lastEpoch, List<PreferredStage> holders) {
+    /** Returns a copy that resumes a session cached on {@code holders}. */
+    public RouteQuery resuming(
+            SessionId cachedSession, int lastEpoch, List<PreferredStage> holders) {
         return new RouteQuery(
-                model, positions, avoid, holders, resting, lastEpoch, mark, extendedSampling);
+                model,
+                positions,
+                avoid,
+                holders,
+                cachedSession,
+                lastEpoch,
+                cacheScope,
+                extendedSampling);
     }
 
     /**
-     * The same, to begin with what {@code holders} have of other sessions. The first route is not
-     * number 1, on which nobody would hold anything.
+     * Returns a copy that starts from a prefix which {@code holders} have cached for other
+     * sessions. It skips epoch 1, at which workers assume that nothing is cached.
      */
-    public RouteQuery beginningAt(List<PreferredStage> holders) {
+    public RouteQuery withSharedPrefix(List<PreferredStage> holders) {
         return new RouteQuery(
-                model, positions, avoid, holders, session, epoch + 1, mark, extendedSampling);
+                model, positions, avoid, holders, session, epoch + 1, cacheScope, extendedSampling);
     }
 
-    /** The same for whom that mark stands for. */
-    public RouteQuery marked(String other) {
+    public RouteQuery withCacheScope(String scope) {
         return new RouteQuery(
-                model, positions, avoid, prefer, session, epoch, other, extendedSampling);
+                model, positions, avoid, prefer, session, epoch, scope, extendedSampling);
     }
 
-    /** The same for a session of another length. */
-    public RouteQuery withPositions(int other) {
-        return new RouteQuery(model, other, avoid, prefer, session, epoch, mark, extendedSampling);
+    public RouteQuery withPositions(int newPositions) {
+        return new RouteQuery(
+                model, newPositions, avoid, prefer, session, epoch, cacheScope, extendedSampling);
     }
 }

@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.routing;
 
-/** Draws the next route of a running session. Safe for use by many threads; never blocks. */
+/** Selects the next route of a running session. Thread-safe; never blocks. */
 @FunctionalInterface
 public interface RouteRepairer {
     /**
-     * Draws a route that keeps every stage of the present one that is still good, since those hold
-     * the session's positions, and replaces the others.
+     * Selects a route that keeps every healthy stage of the current one, since those hold the
+     * session's KV cache, and replaces the others.
      */
-    RouteResult repair(RepairQuery wish);
+    RouteResult repair(RepairQuery request);
 }

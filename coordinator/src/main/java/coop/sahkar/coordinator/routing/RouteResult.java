@@ -2,17 +2,17 @@ package coop.sahkar.coordinator.routing;
 
 import coop.sahkar.proto.Problem;
 
-/** A route, or why there is none. */
+/** The result of route selection: a route, or the reason there is none. */
 public sealed interface RouteResult {
-    /** There is one. */
+    /** A route was found. */
     record Found(SignedRoute route) implements RouteResult {}
 
     /**
-     * There is none now, or the request cannot have one.
+     * No route exists now, or the request can never have one.
      *
-     * @param prospect what may be hoped for
+     * @param outlook whether waiting may help
      */
-    record NoRoute(Problem problem, RouteOutlook prospect) implements RouteResult {
+    record NoRoute(Problem problem, RouteOutlook outlook) implements RouteResult {
         public NoRoute(Problem problem) {
             this(problem, RouteOutlook.NONE);
         }

@@ -2,14 +2,14 @@ package coop.sahkar.coordinator.routing;
 
 import coop.sahkar.proto.Ticket;
 
-/** Draws routes and signs tickets for them. Safe for use by many threads; never blocks. */
+/** Selects routes and signs tickets for them. Thread-safe; never blocks. */
 public interface RouteSelector {
-    /** Draws the best route there is at this moment, and keeps room for the session along it. */
-    RouteResult draw(RouteQuery wish);
+    /** Selects the best route available now and reserves KV capacity for the session along it. */
+    RouteResult select(RouteQuery request);
 
-    /** A route is not used any more; what was kept free for it may be given to others. */
+    /** Releases the capacity reserved for a route that is no longer used. */
     void release(Ticket ticket);
 
-    /** Whether a worker left the pool, or has been silent for longer than its lease. */
-    boolean gone(String workerId);
+    /** True if a worker left the pool or its lease expired. */
+    boolean isGone(String workerId);
 }

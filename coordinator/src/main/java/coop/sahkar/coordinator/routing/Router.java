@@ -9,28 +9,26 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Finds the chain of shards that covers a model exactly once on which a token goes round fastest:
- * the prices of its stages, the ways between them, and the way back from the tail to the head. A
- * worker is several stages only where there is no other chain, and all workers of the route can be.
- * Pure.
+ * Finds the chain of shards that covers a model exactly once with the shortest round trip per
+ * token: the stage costs, the links between stages, and the link from the tail back to the head. A
+ * worker serves several stages only if there is no other chain and all workers of the route support
+ * that. Pure.
  *
- * <p>It is a shortest path over (worker, block). Where there are many replicas of a span, only the
- * cheapest few are looked at, so that the work does not grow with the square of the replicas.
+ * <p>This is a shortest path over (worker, layer). Only the cheapest few replicas of each span are
+ * considered, so that the work does not grow quadratically with the number of replicas.
  */
 public final class Router {
-    /** Replicas of one span that are looked at. */
-    static final int REPLICAS = 16;
+    static final int MAX_REPLICAS_PER_SPAN = 16;
 
-    /** Heads that are looked at. */
-    private static final int HEADS = 64;
+    private static final int MAX_HEADS = 64;
 
     private Router() {}
 
     /**
-     * A route.
+     * A route and its cost.
      *
-     * @param stages in order
-     * @param micros what a token's trip round it costs
+     * @param stages in layer order
+     * @param micros the cost of one token's round trip
      */
     public record Route(List<StageOffer> stages, long micros) {
         public Route {
@@ -39,31 +37,32 @@ public final class Router {
     }
 
     /**
-     * Any route with room, by prices alone.
+     * Finds a route with enough capacity, ignoring link costs.
      *
-     * @param positions KV positions every stage must have room for
-     * @return its stages in order; empty when there is none
+     * @param positions the free KV positions that every stage needs
+     * @return the stages in order; empty if there is no route
      */
     public static Optional<List<StageOffer>> route(
             int blockCount, List<StageOffer> offers, int positions) {
-        return route(blockCount, offers, RouteCriteria.room(positions), LinkCosts.NONE)
+        return route(blockCount, offers, RouteCriteria.capacityOnly(positions), LinkCosts.NONE)
                 .map(Route::stages);
     }
 
     /**
-     * The best route.
+     * Finds the cheapest route.
      *
-     * @return empty when there is none with room
+     * @return empty if no route has enough capacity
      */
     public static Optional<Route> route(
-            int blockCount, List<StageOffer> offers, RouteCriteria terms, LinkCosts distances) {
-        return best(blockCount, offers, terms, distances, false)
+            int blockCount, List<StageOffer> offers, RouteCriteria terms, LinkCosts linkCosts) {
+        return best(blockCount, offers, terms, linkCosts, false)
                 .or(() -> {
-                    List<StageOffer> several =
+                    List<StageOffer> multiStage =
                             offers.stream()
-                                    .filter(offer -> terms.several().contains(offer.workerId()))
+                                    .filter(offer ->
+                                            terms.multiStageWorkers().contains(offer.workerId()))
                                     .toList();
-                    return best(blockCount, several, terms, distances, true);
+                    return best(blockCount, multiStage, terms, linkCosts, true);
                 });
     }
 
@@ -71,35 +70,36 @@ public final class Router {
             int blockCount,
             List<StageOffer> offers,
             RouteCriteria terms,
-            LinkCosts distances,
-            boolean several) {
+            LinkCosts linkCosts,
+            boolean multiStage) {
         List<StageNode> nodes = nodes(blockCount, offers, terms);
-        RouteGraph graph = new RouteGraph(blockCount, nodes, distances, several);
+        RouteGraph graph = new RouteGraph(blockCount, nodes, linkCosts, multiStage);
         return nodes.stream()
                 .filter(node -> node.offer().span().first() == 0)
                 .sorted(StageNode.CHEAPEST)
-                .limit(HEADS)
+                .limit(MAX_HEADS)
                 .map(graph::bestFrom)
                 .flatMap(Optional::stream)
                 .min(
                         Comparator.comparingLong(RouteGraph.PartialRoute::micros)
-                                .thenComparing(RouteGraph.PartialRoute::names))
-                .map(way -> new Route(way.stages(), way.micros()));
+                                .thenComparing(RouteGraph.PartialRoute::workerIds))
+                .map(path -> new Route(path.stages(), path.micros()));
     }
 
-    /** The offers that may be stages, cheapest of each span, by their first block. */
+    /** Returns the cheapest eligible offers of each span, sorted by first layer. */
     private static List<StageNode> nodes(
             int blockCount, List<StageOffer> offers, RouteCriteria terms) {
         SortedMap<Span, List<StageNode>> bySpan =
                 new TreeMap<>(Comparator.comparingInt(Span::first).thenComparingInt(Span::end));
         for (StageOffer offer : offers) {
-            if (offer.hasRoom(terms.positions()) && offer.span().end() <= blockCount) {
+            if (offer.hasCapacity(terms.positions()) && offer.span().end() <= blockCount) {
                 bySpan.computeIfAbsent(offer.span(), _ -> new ArrayList<>())
                         .add(new StageNode(offer, StageCost.micros(offer, terms)));
             }
         }
         return bySpan.values().stream()
-                .flatMap(replicas -> replicas.stream().sorted(StageNode.CHEAPEST).limit(REPLICAS))
+                .flatMap(replicas ->
+                        replicas.stream().sorted(StageNode.CHEAPEST).limit(MAX_REPLICAS_PER_SPAN))
                 .toList();
     }
 }

@@ -3,8 +3,8 @@ package coop.sahkar.coordinator.routing;
 import coop.sahkar.proto.SealedTicket;
 
 /**
- * A route drawn for one session.
+ * The route selected for one session.
  *
- * @param ticket the signed right to use it; its stages are the route
+ * @param ticket the signed authorization to use it, which lists its stages
  */
 public record SignedRoute(SealedTicket ticket) {}

@@ -1,28 +1,28 @@
 package coop.sahkar.coordinator.routing;
 
 /**
- * What a stage costs a token, in microseconds. Pure.
+ * Estimates a stage's cost per token, in microseconds. Pure.
  *
- * <p>Its compute time, more the more sessions share it, the more rows wait before it and the less
- * KV room is left; a fixed price for being a stage at all; and up to {@link #NOISE_PERCENT} percent
- * that the seed decides, so that requests which see the same pool at the same moment, at one
- * coordinator or at several, do not all run to the same replica.
+ * <p>The cost is the compute time, increased by concurrent sessions, queued rows and KV cache
+ * pressure, plus a fixed cost per hop. Up to {@link #NOISE_PERCENT} percent of seeded jitter is
+ * added, so that requests that see the same pool state, at one coordinator or several, do not all
+ * pick the same replica.
  */
 final class StageCost {
-    /** What any hop costs besides the way: serialization, a batch's wait. */
+    /** The cost of a hop apart from network latency: serialization and waiting for a batch. */
     static final long HOP_MICROS = 500;
 
-    /** What it costs besides that everything to a worker goes through a coordinator. */
+    /** The extra cost of a worker whose traffic is relayed through a coordinator. */
     static final long RELAY_MICROS = 30_000;
 
-    /** So many sessions double the cost of a stage. */
+    /** This many concurrent sessions double a stage's cost. */
     private static final int SESSIONS_TO_DOUBLE = 4;
 
-    /** So many waiting rows are one more batch to wait for. */
-    private static final int ROWS_OF_A_BATCH = 32;
+    /** This many queued rows mean waiting for one more batch. */
+    private static final int ROWS_PER_BATCH = 32;
 
-    /** A stage whose KV cache is full costs a fourth more than an empty one. */
-    private static final int FULL_SHARE = 4;
+    /** A stage with a full KV cache costs a quarter more than an empty one. */
+    private static final int FULL_CACHE_DIVISOR = 4;
 
     private static final int NOISE_PERCENT = 10;
 
@@ -30,26 +30,27 @@ final class StageCost {
 
     static long micros(StageOffer offer, RouteCriteria terms) {
         long compute = offer.computeMicros();
-        long shared = compute * (SESSIONS_TO_DOUBLE + offer.sessions()) / SESSIONS_TO_DOUBLE;
-        long queue = compute * offer.queuedRows() / ROWS_OF_A_BATCH;
-        long load = shared + queue + scarcity(offer, compute);
+        long contended = compute * (SESSIONS_TO_DOUBLE + offer.sessions()) / SESSIONS_TO_DOUBLE;
+        long queue = compute * offer.queuedRows() / ROWS_PER_BATCH;
+        long load = contended + queue + kvPressure(offer, compute);
         long noise = load * NOISE_PERCENT * noise(offer.workerId(), terms.seed()) / (100L * 1024);
-        boolean prefers = terms.prefer().stream().anyMatch(holder -> holder.is(offer));
-        // A slow machine takes the longer to compute again what another holds.
-        long kept = prefers ? terms.keptStageMicros() + compute : 0;
-        long relay = offer.relayed() ? RELAY_MICROS : 0;
-        return HOP_MICROS + relay + load + noise - kept;
+        boolean preferred = terms.prefer().stream().anyMatch(holder -> holder.matches(offer));
+        // The bonus grows with compute time, because a slow worker takes longer to recompute the
+        // cache.
+        long affinityBonus = preferred ? terms.affinityBonusMicros() + compute : 0;
+        long relay = offer.isRelayed() ? RELAY_MICROS : 0;
+        return HOP_MICROS + relay + load + noise - affinityBonus;
     }
 
-    private static long scarcity(StageOffer offer, long compute) {
+    private static long kvPressure(StageOffer offer, long compute) {
         if (offer.kvCells() <= 0 || offer.freePositions() == StageOffer.UNKNOWN) {
             return 0;
         }
         long used = Math.max(0, offer.kvCells() - offer.freePositions());
-        return compute * used / (FULL_SHARE * (long) offer.kvCells());
+        return compute * used / (FULL_CACHE_DIVISOR * (long) offer.kvCells());
     }
 
-    /** From 0 to 1023: seed and name, well mixed (the finalizer of SplitMix64). */
+    /** Hashes a seed and a name to 0..1023, using the SplitMix64 finalizer. */
     static long noise(String name, long seed) {
         long mixed = seed * 0x9E3779B97F4A7C15L;
         for (int i = 0; i < name.length(); i++) {

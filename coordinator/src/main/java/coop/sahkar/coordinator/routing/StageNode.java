@@ -3,9 +3,9 @@ package coop.sahkar.coordinator.routing;
 import java.util.Comparator;
 
 /**
- * An offer with its price.
+ * A candidate stage and its cost.
  *
- * @param micros what it costs a token
+ * @param micros the cost per token
  */
 record StageNode(StageOffer offer, long micros) {
     static final Comparator<StageNode> CHEAPEST =

@@ -6,15 +6,15 @@ import coop.sahkar.proto.Span;
 /**
  * A shard that could be a stage of a route.
  *
- * @param workerId who serves it
- * @param endpoint where it is reached; that of a relay where nothing else works
- * @param span its blocks
- * @param computeMicros time of one token in it, when no other session is there
- * @param kvCells KV positions it has in all; 0 when unknown
- * @param freePositions KV positions it can still give; {@link #UNKNOWN} when it did not say
- * @param sessions that share its processor, those routed there a moment ago included; more than
- *     there are where some are in other shards
- * @param queuedRows rows that wait to be computed
+ * @param workerId the worker that serves it
+ * @param endpoint the worker's address, or its relay address if it is not directly reachable
+ * @param span the layer range
+ * @param computeMicros the time per token with no other sessions
+ * @param kvCells the KV cache capacity in positions; 0 if unknown
+ * @param freePositions the free KV positions; {@link #UNKNOWN} if not reported
+ * @param sessions sessions competing for the worker's compute, including those just routed there;
+ *     sessions in its other shards count extra
+ * @param queuedRows rows waiting to be computed
  */
 public record StageOffer(
         String workerId,
@@ -26,23 +26,24 @@ public record StageOffer(
         int sessions,
         int queuedRows) {
 
-    /** A worker that has not said how much room it has. */
+    /** The worker has not reported its free capacity. */
     static final long UNKNOWN = -1;
 
-    /** Whether it has room for a session of that many positions, as far as is known. */
-    boolean hasRoom(int positions) {
+    /** True unless the shard is known to lack capacity for that many positions. */
+    boolean hasCapacity(int positions) {
         return freePositions == UNKNOWN || freePositions >= positions;
     }
 
-    /**
-     * Whether everything to it goes through a coordinator: to be avoided where there is another.
-     */
-    boolean relayed() {
+    /** True if its traffic goes through a coordinator, which routing avoids where possible. */
+    boolean isRelayed() {
         return RelayEndpoint.relayed(endpoint);
     }
 
-    /** The same to a session that has so many positions there already. */
-    StageOffer toHolder(int positions) {
+    /**
+     * Returns the offer as seen by a session that has already reserved this many positions in the
+     * shard.
+     */
+    StageOffer plusReserved(int positions) {
         return freePositions == UNKNOWN
                 ? this
                 : new StageOffer(
@@ -56,9 +57,9 @@ public record StageOffer(
                         queuedRows);
     }
 
-    /** The same shard with no session in it. */
-    StageOffer empty() {
-        long all = kvCells > 0 ? kvCells : UNKNOWN;
-        return new StageOffer(workerId, endpoint, span, computeMicros, kvCells, all, 0, 0);
+    /** Returns the same shard with no sessions. */
+    StageOffer withoutLoad() {
+        long capacity = kvCells > 0 ? kvCells : UNKNOWN;
+        return new StageOffer(workerId, endpoint, span, computeMicros, kvCells, capacity, 0, 0);
     }
 }

@@ -14,33 +14,34 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeSet;
 
-/** What the workers that are here offer for one model. Pure. */
+/** Lists the shards of one model that live workers can offer as route stages. Pure. */
 final class StageOffers {
-    private static final long UNMEASURED_BYTES_PER_SECOND = 4_000_000_000L;
+    private static final long DEFAULT_BYTES_PER_SECOND = 4_000_000_000L;
 
     /**
-     * A session in another shard of the same worker counts so many fold: it takes the processor as
-     * one in this shard does, and shares no batch with it. So a crowd gathers in few, wide batches.
+     * The weight of a session in another shard of the same worker. It competes for compute like a
+     * session in this shard but shares no batch with it. The weight concentrates sessions into few,
+     * large batches.
      */
-    private static final int APART = 2;
+    private static final int OTHER_SHARD_WEIGHT = 2;
 
     private StageOffers() {}
 
     static List<StageOffer> of(
             PoolState state, ModelRecord model, SortedMap<String, WorkerPresence> presence) {
         List<StageOffer> offers = new ArrayList<>();
-        for (WorkerPresence here : presence.values()) {
-            if (here.reach() == Reach.TESTING || here.reach() == Reach.UNREACHABLE) {
+        for (WorkerPresence status : presence.values()) {
+            if (status.reach() == Reach.TESTING || status.reach() == Reach.UNREACHABLE) {
                 continue;
             }
-            WorkerRecord worker = state.workers().get(here.workerId());
-            for (ShardStatus shard : here.shards()) {
-                boolean fits =
+            WorkerRecord worker = state.workers().get(status.workerId());
+            for (ShardStatus shard : status.shards()) {
+                boolean usable =
                         shard.serving()
                                 && shard.modelId().equals(model.id())
                                 && shard.span().end() <= model.manifest().blockCount();
-                if (worker != null && fits) {
-                    offers.add(offer(worker, model, here, shard));
+                if (worker != null && usable) {
+                    offers.add(offer(worker, model, status, shard));
                 }
             }
         }
@@ -48,68 +49,72 @@ final class StageOffers {
     }
 
     /**
-     * Ids of workers that can be several stages of a route; none as long as a coordinator could not
-     * read that.
+     * Returns the ids of workers that can serve several stages of a route; none until all
+     * coordinators can read such tickets.
      */
-    static SortedSet<String> several(PoolState state, SortedMap<String, WorkerPresence> presence) {
-        SortedSet<String> several = new TreeSet<>();
-        if (state.cluster().level() >= FeatureLevel.SEVERAL_STAGES) {
+    static SortedSet<String> multiStageWorkers(
+            PoolState state, SortedMap<String, WorkerPresence> presence) {
+        SortedSet<String> multiStage = new TreeSet<>();
+        if (state.cluster().level() >= FeatureLevel.MULTI_STAGE) {
             for (WorkerPresence worker : presence.values()) {
-                if (worker.severalStages()) {
-                    several.add(worker.workerId());
+                if (worker.multiStage()) {
+                    multiStage.add(worker.workerId());
                 }
             }
         }
-        return several;
+        return multiStage;
     }
 
-    /** Those of workers that are not about to leave; sessions had better go there. */
-    static List<StageOffer> staying(
+    /** Returns the offers of workers that are not leaving, which are preferred for sessions. */
+    static List<StageOffer> withoutLeaving(
             List<StageOffer> offers, SortedMap<String, WorkerPresence> presence) {
         return offers.stream()
                 .filter(offer -> {
                     WorkerPresence worker = presence.get(offer.workerId());
-                    return worker == null || worker.standing() != State.LEAVING;
+                    return worker == null || worker.state() != State.LEAVING;
                 })
                 .toList();
     }
 
     private static StageOffer offer(
-            WorkerRecord worker, ModelRecord model, WorkerPresence here, ShardStatus shard) {
+            WorkerRecord worker, ModelRecord model, WorkerPresence status, ShardStatus shard) {
         return new StageOffer(
                 worker.id(),
-                here.reach() == Reach.RELAYED ? here.relayEndpoint() : worker.endpoint(),
+                status.reach() == Reach.RELAYED ? status.relayEndpoint() : worker.endpoint(),
                 shard.span(),
                 computeMicros(worker, model, shard),
                 shard.kvCells(),
-                freePositions(here, shard),
-                sessions(here, shard),
+                freePositions(status, shard),
+                weightedSessions(status, shard),
                 shard.queuedRows());
     }
 
-    private static int sessions(WorkerPresence here, ShardStatus shard) {
-        int own = here.sessions(shard);
-        int all = here.shards().stream().mapToInt(here::sessions).sum();
-        return own + APART * (all - own);
+    private static int weightedSessions(WorkerPresence status, ShardStatus shard) {
+        int own = status.sessions(shard);
+        int all = status.shards().stream().mapToInt(status::sessions).sum();
+        return own + OTHER_SHARD_WEIGHT * (all - own);
     }
 
-    /** Of a session by itself: what others add is reckoned from their number. */
+    /**
+     * Returns the time per token of a session running alone; contention is priced separately from
+     * the session count.
+     */
     private static long computeMicros(WorkerRecord worker, ModelRecord model, ShardStatus shard) {
-        if (shard.pace().loneDecodeMicros() > 0) {
-            return shard.pace().loneDecodeMicros();
+        if (shard.timings().soloDecodeMicros() > 0) {
+            return shard.timings().soloDecodeMicros();
         }
         long speed =
                 worker.decodeBytesPerSecond() > 0
                         ? worker.decodeBytesPerSecond()
-                        : UNMEASURED_BYTES_PER_SECOND;
+                        : DEFAULT_BYTES_PER_SECOND;
         return (long) (1e6 * model.footprint().decodeBytes(shard.span()) / speed);
     }
 
-    private static long freePositions(WorkerPresence here, ShardStatus shard) {
+    private static long freePositions(WorkerPresence status, ShardStatus shard) {
         if (shard.kvCells() <= 0) {
             return StageOffer.UNKNOWN;
         }
-        long reserved = shard.kvReserved() + here.unreported(shard).positions();
+        long reserved = shard.kvReserved() + status.unreported(shard).positions();
         return Math.clamp(shard.kvCells() - reserved, 0, shard.kvCells());
     }
 }

@@ -1,5 +1,6 @@
 /**
- * Drawing a route for a session from what workers report: a pure router, and the desk that signs.
+ * Selects a route for each session from worker reports: a pure router, and the services that sign
+ * tickets for its routes.
  */
 @NullMarked
 package coop.sahkar.coordinator.routing;

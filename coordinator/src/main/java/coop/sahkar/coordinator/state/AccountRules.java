@@ -10,13 +10,12 @@ import coop.sahkar.governance.DailyUsage;
 import java.util.List;
 import java.util.Optional;
 
-/** What becomes of accounts, keys and tiers when a command asks for it. */
+/** State transitions for accounts, API keys and tiers. */
 final class AccountRules {
-    /** Accounts the pool knows. */
     static final int MAX_ACCOUNTS = 10_000;
 
-    /** Keys of one account; of the revoked ones the oldest give way. */
-    static final int MAX_KEYS_OF_ONE = 32;
+    /** At the limit, the oldest revoked key is dropped. */
+    static final int MAX_KEYS_PER_ACCOUNT = 32;
 
     private static final String ID = "[a-z0-9-]{1,64}";
     private static final String HASH = "[0-9a-f]{64}";
@@ -24,9 +23,9 @@ final class AccountRules {
     private AccountRules() {}
 
     static RuleResult putAccount(PoolState state, Account account) {
-        AccountRegistry book = state.accounts();
+        AccountRegistry registry = state.accounts();
         if (!account.id().matches(ID)
-                || !account.name().matches(Account.NAME)
+                || !account.name().matches(Account.NAME_REGEX)
                 || account.name().equals(Account.COMMONS)) {
             return RuleResult.refuse(
                     state,
@@ -34,115 +33,117 @@ final class AccountRules {
                     "an account's name is 1 to 64 letters, digits, dots, dashes, underscores and @,"
                             + " and not commons");
         }
-        if (!book.access().tiers().containsKey(account.tier())) {
+        if (!registry.access().tiers().containsKey(account.tier())) {
             return RuleResult.refuse(
-                    state, Reason.NOT_FOUND, noTier(account.tier(), book.access()));
+                    state, Reason.NOT_FOUND, unknownTierMessage(account.tier(), registry.access()));
         }
-        Optional<Account> namesake = book.named(account.name());
-        if (namesake.isPresent() && !namesake.get().id().equals(account.id())) {
+        Optional<Account> sameName = registry.findByName(account.name());
+        if (sameName.isPresent() && !sameName.get().id().equals(account.id())) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "another account is called %s already".formatted(account.name()));
         }
-        Account known = book.accounts().get(account.id());
-        if (known == null && book.accounts().size() >= MAX_ACCOUNTS) {
+        Account existing = registry.accounts().get(account.id());
+        if (existing == null && registry.accounts().size() >= MAX_ACCOUNTS) {
             return RuleResult.refuse(
                     state, Reason.FULL, "the pool has %s accounts".formatted(MAX_ACCOUNTS));
         }
-        Account kept =
-                known == null
+        Account updated =
+                existing == null
                         ? account
                         : new Account(
                                 account.id(),
                                 account.name(),
                                 account.role(),
                                 account.tier(),
-                                known.createdAtMillis());
-        return RuleResult.to(StateChange.accounts(state, book.with(kept)));
+                                existing.createdAtMillis());
+        return RuleResult.accept(StateChange.withAccounts(state, registry.with(updated)));
     }
 
     static RuleResult changeAccount(PoolState state, ChangeAccount change) {
-        AccountRegistry book = state.accounts();
-        Optional<Account> known = book.named(change.name());
-        if (known.isEmpty() && book.accounts().containsKey(change.id())) {
+        AccountRegistry registry = state.accounts();
+        Optional<Account> existing = registry.findByName(change.name());
+        if (existing.isEmpty() && registry.accounts().containsKey(change.id())) {
             return RuleResult.refuse(state, Reason.INVALID, "another account has this id already");
         }
-        return putAccount(state, change.whole(known));
+        return putAccount(state, change.applyTo(existing));
     }
 
     static RuleResult addKey(PoolState state, ApiKey key) {
-        AccountRegistry book = state.accounts();
+        AccountRegistry registry = state.accounts();
         if (!key.id().matches(ID)
                 || !key.hash().matches(HASH)
-                || key.label().length() > ApiKey.MAX_LABEL
-                || !key.good()) {
+                || key.label().length() > ApiKey.MAX_LABEL_CHARS
+                || !key.isActive()) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "a new key needs an id, a hash and a label of at most %s characters"
-                            .formatted(ApiKey.MAX_LABEL));
+                            .formatted(ApiKey.MAX_LABEL_CHARS));
         }
-        if (!book.accounts().containsKey(key.accountId())) {
+        if (!registry.accounts().containsKey(key.accountId())) {
             return RuleResult.refuse(state, Reason.NOT_FOUND, "there is no such account");
         }
-        if (book.keys().containsKey(key.hash()) || book.key(key.id()).isPresent()) {
+        if (registry.keys().containsKey(key.hash()) || registry.findKey(key.id()).isPresent()) {
             return RuleResult.refuse(state, Reason.INVALID, "there is such a key already");
         }
-        List<ApiKey> others = book.keysOf(key.accountId());
-        if (others.size() >= MAX_KEYS_OF_ONE) {
-            Optional<ApiKey> ended = others.stream().filter(other -> !other.good()).findFirst();
-            if (ended.isEmpty()) {
+        List<ApiKey> others = registry.keysOf(key.accountId());
+        if (others.size() >= MAX_KEYS_PER_ACCOUNT) {
+            Optional<ApiKey> oldestRevoked =
+                    others.stream().filter(other -> !other.isActive()).findFirst();
+            if (oldestRevoked.isEmpty()) {
                 return RuleResult.refuse(
                         state,
                         Reason.FULL,
-                        "the account has %s keys; revoke one first".formatted(MAX_KEYS_OF_ONE));
+                        "the account has %s keys; revoke one first"
+                                .formatted(MAX_KEYS_PER_ACCOUNT));
             }
-            book = book.without(ended.get());
+            registry = registry.without(oldestRevoked.get());
         }
-        return RuleResult.to(StateChange.accounts(state, book.with(key)));
+        return RuleResult.accept(StateChange.withAccounts(state, registry.with(key)));
     }
 
     static RuleResult revokeKey(PoolState state, String keyId, long atMillis) {
-        Optional<ApiKey> key = state.accounts().key(keyId);
+        Optional<ApiKey> key = state.accounts().findKey(keyId);
         if (key.isEmpty()) {
             return RuleResult.refuse(state, Reason.NOT_FOUND, "there is no such key");
         }
-        // Twice is as good as once, and the first time counts.
-        return key.get().good()
-                ? RuleResult.to(
-                        StateChange.accounts(
+        // Revoking is idempotent and keeps the first revocation time.
+        return key.get().isActive()
+                ? RuleResult.accept(
+                        StateChange.withAccounts(
                                 state,
                                 state.accounts().with(key.get().revoked(Math.max(1, atMillis)))))
-                : RuleResult.to(state);
+                : RuleResult.accept(state);
     }
 
     static RuleResult setAccess(PoolState state, AccessPolicy access) {
-        AccountRegistry book = state.accounts();
-        Optional<Account> homeless =
-                book.accounts().values().stream()
+        AccountRegistry registry = state.accounts();
+        Optional<Account> orphaned =
+                registry.accounts().values().stream()
                         .filter(account -> !access.tiers().containsKey(account.tier()))
                         .findFirst();
-        if (homeless.isPresent()) {
+        if (orphaned.isPresent()) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "account %s is in tier %s; give it another first"
-                            .formatted(homeless.get().name(), homeless.get().tier()));
+                            .formatted(orphaned.get().name(), orphaned.get().tier()));
         }
-        return RuleResult.to(StateChange.accounts(state, book.with(access)));
+        return RuleResult.accept(StateChange.withAccounts(state, registry.with(access)));
     }
 
-    static RuleResult noteDayUsage(PoolState state, DailyUsage usage) {
+    static RuleResult recordDayUsage(PoolState state, DailyUsage usage) {
         if (usage.day() < 0 || usage.tokens().values().stream().anyMatch(used -> used < 0)) {
             return RuleResult.refuse(state, Reason.INVALID, "nobody uses less than nothing");
         }
-        return RuleResult.to(StateChange.accounts(state, state.accounts().with(usage)));
+        return RuleResult.accept(StateChange.withAccounts(state, state.accounts().with(usage)));
     }
 
-    private static String noTier(String tier, AccessPolicy access) {
-        String shown = tier.substring(0, Math.min(tier.length(), 40));
+    private static String unknownTierMessage(String tier, AccessPolicy access) {
+        String truncated = tier.substring(0, Math.min(tier.length(), 40));
         return "there is no tier '%s'; there are %s"
-                .formatted(shown, String.join(", ", access.tiers().keySet()));
+                .formatted(truncated, String.join(", ", access.tiers().keySet()));
     }
 }

@@ -3,9 +3,9 @@ package coop.sahkar.coordinator.state;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What became of a command.
+ * The recorded result of a command, kept for deduplication.
  *
- * @param id the command
- * @param refusal why it was refused; null when it was accepted
+ * @param id the command's id
+ * @param refusal why it was refused; null if it was accepted
  */
 public record AppliedCommand(CommandId id, @Nullable Refusal refusal) {}

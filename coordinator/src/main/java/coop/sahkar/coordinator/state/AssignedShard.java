@@ -3,10 +3,10 @@ package coop.sahkar.coordinator.state;
 import coop.sahkar.proto.Span;
 
 /**
- * One shard that a worker should hold.
+ * A shard that a worker is assigned to serve.
  *
  * @param modelId {@code name@digest}
- * @param span its blocks
- * @param kvCells positions its KV cache should hold
+ * @param span the layer range
+ * @param kvCells the KV cache size in positions
  */
 public record AssignedShard(String modelId, Span span, int kvCells) {}

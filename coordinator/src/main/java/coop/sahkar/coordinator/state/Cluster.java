@@ -6,21 +6,21 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * What the coordinators agree on about themselves. Who votes, Raft's own configuration says; this
- * is what others need to know of them.
+ * Replicated information about the coordinators. Voting membership is in Raft's own configuration,
+ * not here.
  *
  * @param coordinators by id
- * @param level the {@link FeatureLevel} that the log may need
+ * @param level the {@link FeatureLevel} that log entries may require
  */
 public record Cluster(SortedMap<String, CoordinatorRecord> coordinators, int level) {
-    /** Of a new pool. */
+    /** The value for a new pool. */
     public static final Cluster EMPTY = new Cluster(new TreeMap<>(), FeatureLevel.NONE);
 
     public Cluster {
         coordinators = Collections.unmodifiableSortedMap(new TreeMap<>(coordinators));
     }
 
-    /** Where coordinators are reached, by their ids; those that said so. */
+    /** Returns the announced gateway addresses, in order of coordinator id. */
     public List<String> gateways() {
         return coordinators.values().stream()
                 .map(CoordinatorRecord::gateway)
@@ -28,8 +28,8 @@ public record Cluster(SortedMap<String, CoordinatorRecord> coordinators, int lev
                 .toList();
     }
 
-    /** Where the others are reached, by their ids; those that said so. */
-    public SortedMap<String, String> gatewaysBeside(String id) {
+    /** Returns the announced gateway addresses of the other coordinators, by id. */
+    public SortedMap<String, String> gatewaysExcept(String id) {
         SortedMap<String, String> others = new TreeMap<>();
         coordinators.forEach((other, record) -> {
             if (!other.equals(id) && !record.gateway().isEmpty()) {
@@ -39,10 +39,10 @@ public record Cluster(SortedMap<String, CoordinatorRecord> coordinators, int lev
         return others;
     }
 
-    /** The highest level that all of them know. */
-    public int knownByAll() {
+    /** Returns the highest feature level that all coordinators support. */
+    public int commonLevel() {
         return coordinators.values().stream()
-                .mapToInt(CoordinatorRecord::knowsLevel)
+                .mapToInt(CoordinatorRecord::supportedLevel)
                 .min()
                 .orElse(FeatureLevel.NONE);
     }

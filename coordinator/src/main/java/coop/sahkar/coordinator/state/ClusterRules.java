@@ -5,24 +5,24 @@ import coop.sahkar.proto.Limits;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** Changes of what coordinators say of themselves. Pure. */
+/** State transitions for coordinator records and the feature level. Pure. */
 final class ClusterRules {
-    /** Coordinators that are remembered; far more than vote. */
+    /** The limit on coordinator records; far above any practical Raft group size. */
     static final int MAX_COORDINATORS = 32;
 
     private ClusterRules() {}
 
     static RuleResult announce(PoolState state, CoordinatorRecord coordinator) {
-        boolean fits =
+        boolean valid =
                 !coordinator.id().isEmpty()
                         && coordinator.id().length() <= Limits.MAX_WORKER_ID
                         && coordinator.gateway().length() <= Limits.MAX_ENDPOINT
                         && coordinator.ticketKeyId().length() <= Limits.MAX_WORKER_ID;
-        if (!fits) {
+        if (!valid) {
             return RuleResult.refuse(
                     state, Reason.INVALID, "a coordinator needs an id and an address");
         }
-        if (coordinator.knowsLevel() < state.cluster().level()) {
+        if (coordinator.supportedLevel() < state.cluster().level()) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
@@ -30,7 +30,7 @@ final class ClusterRules {
                             .formatted(
                                     state.cluster().level(),
                                     coordinator.id(),
-                                    coordinator.knowsLevel()));
+                                    coordinator.supportedLevel()));
         }
         SortedMap<String, CoordinatorRecord> all = new TreeMap<>(state.cluster().coordinators());
         all.put(coordinator.id(), coordinator);
@@ -40,7 +40,8 @@ final class ClusterRules {
                     Reason.FULL,
                     "the pool knows %s coordinators already".formatted(MAX_COORDINATORS));
         }
-        return RuleResult.to(StateChange.cluster(state, new Cluster(all, state.cluster().level())));
+        return RuleResult.accept(
+                StateChange.withCluster(state, new Cluster(all, state.cluster().level())));
     }
 
     static RuleResult forget(PoolState state, String id) {
@@ -48,7 +49,8 @@ final class ClusterRules {
         if (all.remove(id) == null) {
             return RuleResult.refuse(state, Reason.NOT_FOUND, "no coordinator is called " + id);
         }
-        return RuleResult.to(StateChange.cluster(state, new Cluster(all, state.cluster().level())));
+        return RuleResult.accept(
+                StateChange.withCluster(state, new Cluster(all, state.cluster().level())));
     }
 
     static RuleResult raise(PoolState state, int level) {
@@ -59,13 +61,13 @@ final class ClusterRules {
                     Reason.STALE,
                     "the pool is at feature level %s already".formatted(cluster.level()));
         }
-        if (level > cluster.knownByAll()) {
+        if (level > cluster.commonLevel()) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "not every coordinator knows feature level %s".formatted(level));
         }
-        return RuleResult.to(
-                StateChange.cluster(state, new Cluster(cluster.coordinators(), level)));
+        return RuleResult.accept(
+                StateChange.withCluster(state, new Cluster(cluster.coordinators(), level)));
     }
 }

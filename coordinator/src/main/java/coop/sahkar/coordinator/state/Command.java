@@ -12,22 +12,22 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * One change of the replicated state, as it stands in the log. Whatever a change needs from outside
- * (time, ids, keys) is a field.
+ * One change to the replicated state, as stored in the log. Every external input (time, ids, keys)
+ * is a field, so that applying it is deterministic.
  */
 public sealed interface Command {
-    /** A worker is new, or says something new of itself. */
+    /** Registers a new worker or updates its record. */
     record RegisterWorker(WorkerRecord worker) implements Command {}
 
-    /** A worker will not come back: the pool no longer knows it. */
+    /** Unregisters a worker that is not expected to return. */
     record ForgetWorker(String workerId) implements Command {}
 
     /**
-     * A model joins the pool; if it is there already, sources and least number of stages change.
+     * Publishes a model, or updates the sources and minimum stages of a published one.
      *
-     * @param manifest what it consists of
-     * @param sources where its bytes can be had
-     * @param minStages cut it into at least this many spans
+     * @param manifest the model's manifest
+     * @param sources the URLs from which its weights can be downloaded
+     * @param minStages the minimum number of spans
      * @param atMillis Unix time
      */
     record PublishModel(ModelManifest manifest, List<String> sources, int minStages, long atMillis)
@@ -37,69 +37,70 @@ public sealed interface Command {
         }
     }
 
-    /** A model leaves the pool, and with it its shards. */
+    /** Removes a model and its shards from the pool. */
     record WithdrawModel(String modelId) implements Command {}
 
     /**
-     * A model's users are told that it will go; or that it stays after all.
+     * Announces or cancels the withdrawal of a model.
      *
      * @param atMillis Unix time
-     * @param goneAtMillis Unix time from which it takes no new requests; 0: it stays
+     * @param withdrawnAtMillis the Unix time from which it accepts no new requests; 0 to cancel
      */
-    record ScheduleWithdrawal(String modelId, long atMillis, long goneAtMillis)
+    record ScheduleWithdrawal(String modelId, long atMillis, long withdrawnAtMillis)
             implements Command {}
 
     /**
-     * A small model guesses from now on what a large one will say.
+     * Sets a model's draft model for speculative decoding.
      *
-     * @param modelId the large one
-     * @param draftModelId the small one; empty: none any more
+     * @param modelId the target model
+     * @param draftModelId the draft model; empty to remove it
      */
     record SetDraftModel(String modelId, String draftModelId) implements Command {}
 
-    /** A new placement takes force; refused unless it was made from the one in force. */
+    /** Activates a new placement. Refused unless it was derived from the active one. */
     record AdoptPlacement(Placement placement) implements Command {}
 
-    /** A coordinator announces the key it signs tickets with. */
+    /** Registers the key that a coordinator signs tickets with. */
     record AddTicketKey(TicketKeyRecord key) implements Command {}
 
-    /** Other rules take force. */
+    /** Replaces the policy. */
     record SetPolicy(Policy policy) implements Command {}
 
     /**
-     * Somebody may join.
+     * Adds a join token.
      *
-     * @param nowMillis Unix time; tokens whose time is over are forgotten
+     * @param nowMillis Unix time; expired tokens are removed
      */
     record IssueToken(JoinTokenRecord token, long nowMillis) implements Command {}
 
     /**
-     * A node joins; one that is known already keeps its number.
+     * Enrolls a node; one that is already enrolled keeps its number.
      *
-     * @param tokenHash of the token that it showed; empty if the operator made its certificate
+     * @param tokenHash the hash of the join token it presented; empty if the operator issued its
+     *     certificate
      */
     record EnrolNode(NodeRecord node, String tokenHash) implements Command {}
 
     /**
-     * A node's certificates count no more.
+     * Revokes a node's certificates.
      *
      * @param nowMillis Unix time
-     * @param untilMillis when all its certificates have expired
+     * @param untilMillis the time by which all its certificates have expired
      */
     record RevokeNode(coop.sahkar.proto.tls.Role role, String id, long nowMillis, long untilMillis)
             implements Command {}
 
-    /** A worker takes no part any more; where it is excluded already, the reason changes. */
+    /** Excludes a worker from the pool, or updates the reason if it is already excluded. */
     record ExcludeWorker(Exclusion exclusion) implements Command {}
 
-    /** An excluded worker may take part again. */
+    /** Lifts a worker's exclusion. */
     record ReadmitWorker(String workerId) implements Command {}
 
-    /** A member proposes to change the policy. */
+    /** Opens a member's proposal to change the policy. */
     record OpenProposal(Proposal proposal) implements Command {}
 
     /**
-     * A member votes, or changes its mind.
+     * Casts or changes a member's vote.
      *
      * @param atMillis Unix time
      */
@@ -107,34 +108,33 @@ public sealed interface Command {
             implements Command {}
 
     /**
-     * The votes are counted; refused while they are not final.
+     * Tallies the votes. Refused while the result is not final.
      *
      * @param atMillis Unix time
      */
     record CloseProposal(String proposalId, long atMillis) implements Command {}
 
-    /** An account is new, or its name, role or tier changes. */
+    /** Creates an account or replaces its name, role and tier. */
     record PutAccount(Account account) implements Command {}
 
     /**
-     * The account of a name is there from now on, with this role and tier where they are said; what
-     * is not said stays as it is.
+     * Creates or partially updates the account with this name. Unspecified fields are unchanged.
      *
-     * @param id what a new account is called by for ever
-     * @param role empty to leave it, or for a member
-     * @param tier empty to leave it, or for a member's
+     * @param id the permanent id, if the account is new
+     * @param role empty to keep it; a new account defaults to member
+     * @param tier empty to keep it; a new account defaults to the member tier
      * @param atMillis Unix time
      */
     record ChangeAccount(String id, String name, Optional<Role> role, String tier, long atMillis)
             implements Command {
         /**
-         * The account as it is to become.
+         * Returns the account after this change.
          *
-         * @param before empty if there is none of this name
+         * @param existing empty if no account has this name
          */
-        public Account whole(Optional<Account> before) {
+        public Account applyTo(Optional<Account> existing) {
             Account account =
-                    before.orElseGet(() ->
+                    existing.orElseGet(() ->
                             new Account(id, name, Role.MEMBER, AccessPolicy.MEMBER, atMillis));
             return new Account(
                     account.id(),
@@ -145,28 +145,28 @@ public sealed interface Command {
         }
     }
 
-    /** A key is given out. */
+    /** Adds an API key. */
     record AddKey(ApiKey key) implements Command {}
 
     /**
-     * A key is good no more.
+     * Revokes an API key.
      *
      * @param atMillis Unix time
      */
     record RevokeKey(String keyId, long atMillis) implements Command {}
 
-    /** What accounts have used of their day so far. */
+    /** Records the accounts' token usage for the day so far. */
     record RecordDayUsage(DailyUsage usage) implements Command {}
 
-    /** Other tiers take force. */
+    /** Replaces the tiers and access settings. */
     record SetAccess(AccessPolicy access) implements Command {}
 
     /**
-     * Some settings of the policy change, and no others.
+     * Changes individual policy settings.
      *
-     * @param settings applied in order, all or none; see {@link
+     * @param settings applied in order and atomically; see {@link
      *     coop.sahkar.governance.PolicySettings}
-     * @param expected refused unless these stand so
+     * @param expected the command is refused unless these settings have these values
      */
     record ChangePolicy(List<Setting> settings, List<Setting> expected) implements Command {
         public ChangePolicy {
@@ -175,24 +175,24 @@ public sealed interface Command {
         }
     }
 
-    /** One setting of the policy and its value, as people write them. */
+    /** A policy setting and its value, in the text form that users write. */
     record Setting(String name, String value) {}
 
     /**
-     * Nothing changes: whoever sent it knows, when it is applied, everything that was acknowledged
-     * anywhere before it was sent.
+     * A no-op for linearizable reads. Once it is applied, the sender has seen everything
+     * acknowledged before it was sent.
      */
     record Barrier() implements Command {}
 
-    /** A coordinator has counted work; posted once, however often it comes. */
+    /** Posts a coordinator's usage batch to the ledger. Idempotent. */
     record PostUsage(UsageBatch batch) implements Command {}
 
-    /** A coordinator says where it is reached, and what it understands. */
+    /** Announces a coordinator's address and supported feature level. */
     record AnnounceCoordinator(CoordinatorRecord coordinator) implements Command {}
 
-    /** A coordinator was removed. */
+    /** Deletes the record of a removed coordinator. */
     record ForgetCoordinator(String id) implements Command {}
 
-    /** From here on the log may need a higher {@link FeatureLevel}. */
+    /** Raises the {@link FeatureLevel} that later entries may require. */
     record RaiseLevel(int level) implements Command {}
 }

@@ -1,12 +1,13 @@
 package coop.sahkar.coordinator.state;
 
 /**
- * What a coordinator says of itself.
+ * What a coordinator announces about itself.
  *
  * @param id its id
- * @param gateway where workers, clients and other coordinators reach it, {@code host:port}; empty
- *     if nowhere
- * @param knowsLevel highest {@link FeatureLevel} that it knows
- * @param ticketKeyId names the key that it signs session tickets with
+ * @param gateway its {@code host:port} for workers, clients and other coordinators; empty if it has
+ *     none
+ * @param supportedLevel the highest {@link FeatureLevel} it supports
+ * @param ticketKeyId the id of the key it signs session tickets with
  */
-public record CoordinatorRecord(String id, String gateway, int knowsLevel, String ticketKeyId) {}
+public record CoordinatorRecord(
+        String id, String gateway, int supportedLevel, String ticketKeyId) {}

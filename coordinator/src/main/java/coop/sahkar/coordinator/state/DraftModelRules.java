@@ -7,43 +7,43 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Which model may guess what another one will say: a smaller one with the same tokens. Here only
- * their number is known; workers compare the tokens themselves. A draft model may have one of its
- * own, for those who ask it: that one has no part in its guessing. Pure.
+ * State transitions for draft models. A draft model must be smaller than its target and share its
+ * vocabulary. Only the vocabulary size is checked here; workers compare the tokens. A draft model
+ * may have its own draft model, which is used only when it serves requests directly. Pure.
  */
 final class DraftModelRules {
-    /** Families pad their vocabularies a little differently. */
-    private static final int MOST_PADDING_PERCENT = 2;
+    /** Models of one family pad their vocabularies slightly differently. */
+    private static final int MAX_PADDING_PERCENT = 2;
 
     private DraftModelRules() {}
 
-    static RuleResult set(PoolState state, SetDraftModel set) {
-        ModelRecord model = state.models().get(set.modelId());
+    static RuleResult set(PoolState state, SetDraftModel command) {
+        ModelRecord model = state.models().get(command.modelId());
         if (model == null) {
-            return unknown(state, set.modelId());
+            return unknown(state, command.modelId());
         }
-        if (!set.draftModelId().isEmpty()) {
-            ModelRecord draft = state.models().get(set.draftModelId());
+        if (!command.draftModelId().isEmpty()) {
+            ModelRecord draft = state.models().get(command.draftModelId());
             if (draft == null) {
-                return unknown(state, set.draftModelId());
+                return unknown(state, command.draftModelId());
             }
-            Optional<String> wrong = problem(model.manifest(), draft.manifest());
-            if (wrong.isPresent()) {
-                return RuleResult.refuse(state, Reason.INVALID, wrong.get());
+            Optional<String> error = validate(model.manifest(), draft.manifest());
+            if (error.isPresent()) {
+                return RuleResult.refuse(state, Reason.INVALID, error.get());
             }
         }
         SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
-        models.put(model.id(), model.draftedBy(set.draftModelId()));
-        return RuleResult.to(StateChange.models(state, models));
+        models.put(model.id(), model.withDraftModel(command.draftModelId()));
+        return RuleResult.accept(StateChange.withModels(state, models));
     }
 
-    /** The same models, none of which has a draft model that is gone. */
-    static SortedMap<String, ModelRecord> without(
-            String goneId, SortedMap<String, ModelRecord> models) {
-        SortedMap<String, ModelRecord> left = new TreeMap<>(models);
-        left.replaceAll(
-                (_, model) -> model.draftModelId().equals(goneId) ? model.draftedBy("") : model);
-        return left;
+    /** Returns the models with all draft references to a withdrawn model removed. */
+    static SortedMap<String, ModelRecord> clearDraftModel(
+            String withdrawnId, SortedMap<String, ModelRecord> models) {
+        SortedMap<String, ModelRecord> updated = new TreeMap<>(models);
+        updated.replaceAll((_, model) ->
+                model.draftModelId().equals(withdrawnId) ? model.withDraftModel("") : model);
+        return updated;
     }
 
     private static RuleResult unknown(PoolState state, String modelId) {
@@ -51,7 +51,7 @@ final class DraftModelRules {
                 state, Reason.NOT_FOUND, "no model %s is published".formatted(modelId));
     }
 
-    private static Optional<String> problem(ModelManifest model, ModelManifest draft) {
+    private static Optional<String> validate(ModelManifest model, ModelManifest draft) {
         if (model.id().equals(draft.id())) {
             return Optional.of(
                     "%s cannot be its own draft model; name a smaller one with the same tokens"
@@ -66,9 +66,9 @@ final class DraftModelRules {
                                     model.name(),
                                     model.fileBytes()));
         }
-        long more = Math.max(model.vocabulary(), draft.vocabulary());
-        long fewer = Math.min(model.vocabulary(), draft.vocabulary());
-        if ((more - fewer) * 100 > more * MOST_PADDING_PERCENT) {
+        long larger = Math.max(model.vocabulary(), draft.vocabulary());
+        long smaller = Math.min(model.vocabulary(), draft.vocabulary());
+        if ((larger - smaller) * 100 > larger * MAX_PADDING_PERCENT) {
             return Optional.of(
                     "%s has %s tokens and %s has %s: a draft model must have the same ones, so take a small model of the same family"
                             .formatted(

@@ -3,9 +3,9 @@ package coop.sahkar.coordinator.state;
 import java.util.Arrays;
 
 /**
- * Bytes with value semantics, kept exactly as they came.
+ * A byte array with value semantics, preserved exactly as received.
  *
- * @param bytes not to be changed
+ * @param bytes must not be modified
  */
 @SuppressWarnings("ArrayRecordComponent") // equality is by content, below
 public record Encoded(byte[] bytes) {

@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.state;
 
 /**
- * A worker that takes no part in the pool, since what it computes is wrong.
+ * A worker that is excluded from the pool for computing wrong results.
  *
  * @param workerId its id
- * @param reason why, in a sentence without a full stop
+ * @param reason one sentence without a final period
  * @param atMillis Unix time
  */
 public record Exclusion(String workerId, String reason, long atMillis) {}

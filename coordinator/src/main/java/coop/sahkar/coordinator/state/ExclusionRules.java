@@ -5,13 +5,11 @@ import coop.sahkar.governance.ledger.Ledger;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** How workers are kept out and let in again: a part of {@link Transition}, and as pure. */
+/** State transitions that exclude and readmit workers; a pure part of {@link Transition}. */
 public final class ExclusionRules {
-    /** Workers that may be excluded at once. */
     public static final int MAX_EXCLUDED = 4096;
 
-    /** Characters of a reason, at most. */
-    public static final int MAX_REASON = 500;
+    public static final int MAX_REASON_CHARS = 500;
 
     private ExclusionRules() {}
 
@@ -21,13 +19,13 @@ public final class ExclusionRules {
             return RuleResult.refuse(state, Reason.NOT_FOUND, "no worker is called " + id);
         }
         if (exclusion.reason().isBlank()
-                || exclusion.reason().length() > MAX_REASON
+                || exclusion.reason().length() > MAX_REASON_CHARS
                 || !exclusion.reason().matches("\\P{Cntrl}*")) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "say in a line of at most %s characters why %s is excluded"
-                            .formatted(MAX_REASON, id));
+                            .formatted(MAX_REASON_CHARS, id));
         }
         SortedMap<String, Exclusion> excluded = new TreeMap<>(state.members().excluded());
         excluded.put(id, exclusion);
@@ -46,15 +44,15 @@ public final class ExclusionRules {
             return RuleResult.refuse(
                     state, Reason.NOT_FOUND, "no worker called %s is excluded".formatted(workerId));
         }
-        return with(state, excluded, state.ledger().giveBack(workerId, state.policy().ledger()));
+        return with(state, excluded, state.ledger().refund(workerId, state.policy().ledger()));
     }
 
     private static RuleResult with(
             PoolState state, SortedMap<String, Exclusion> excluded, Ledger ledger) {
         Membership members = state.members();
-        return RuleResult.to(
-                StateChange.members(
-                        StateChange.ledger(state, ledger),
+        return RuleResult.accept(
+                StateChange.withMembers(
+                        StateChange.withLedger(state, ledger),
                         new Membership(
                                 members.tokens(), members.nodes(), members.revoked(), excluded)));
     }

@@ -1,58 +1,61 @@
 package coop.sahkar.coordinator.state;
 
 /**
- * What entries of the log may ask of whoever applies them. The level is part of the replicated
- * state; the leader raises it when every coordinator knows a higher one, so that a rolling upgrade
- * never writes what an older release would misread. A coordinator that finds a level it does not
- * know applies nothing more.
+ * The feature levels that log entries may require. The level is part of the replicated state. The
+ * leader raises it once every coordinator supports a higher one, so that a rolling upgrade never
+ * writes entries that an older release would misread. A coordinator that meets an unsupported level
+ * stops applying entries.
  */
 public final class FeatureLevel {
-    /** Pools from before there were levels. */
+    /** Pools that predate feature levels. */
     public static final int NONE = 0;
 
-    /** From here on models may be given notice. 1 brought several coordinators, 2 certificates. */
+    /**
+     * Adds withdrawal notices for models. Level 1 added multiple coordinators, level 2
+     * certificates.
+     */
     public static final int NOTICES = 3;
 
     /**
-     * From here on the log takes changes of single settings and of parts of accounts, and barriers.
-     * A setting of the policy that this release does not know needs another level: coordinators
-     * must agree on which there are.
+     * Adds changes to single settings and account fields, and barriers. Any new policy setting
+     * needs a new level, because coordinators must agree on which settings exist.
      */
-    public static final int PARTS = 4;
+    public static final int PARTIAL_UPDATES = 4;
 
-    /** From here on workers may be excluded, and the policy says how often they are audited. */
+    /** Adds worker exclusion and the audit interval setting. */
     public static final int AUDITS = 5;
 
-    /** From here on members vote. */
+    /** Adds member votes. */
     public static final int VOTES = 6;
 
-    /** From here on a model may have a draft model. */
+    /** Adds draft models. */
     public static final int DRAFT_MODELS = 7;
 
-    /** From here on the ledger remembers what workers earned lately, to withhold it. */
+    /** Adds tracking of workers' recent earnings in the ledger, so that they can be withheld. */
     public static final int WITHHOLDING = 8;
 
-    /** From here on every coordinator reads tickets in which a worker is several stages. */
-    public static final int SEVERAL_STAGES = 9;
+    /** Adds tickets in which one worker serves several stages. */
+    public static final int MULTI_STAGE = 9;
 
-    /** From here on a key may have a role of its own. */
+    /** Adds roles on individual API keys. */
     public static final int KEY_ROLES = 10;
 
-    /** From here on the policy says whether members let machines join. */
+    /** Adds the setting that lets members invite workers. */
     public static final int INVITATIONS = 11;
 
     /**
-     * From here on a model may have blocks that only predict, no output norm, or very many tensors.
+     * Adds models with multi-token prediction layers, without an output norm, or with very many
+     * tensors.
      */
     public static final int WIDER_MANIFESTS = 12;
 
-    /** The highest level that this release knows. */
-    public static final int KNOWN = WIDER_MANIFESTS;
+    /** The highest level that this release supports. */
+    public static final int SUPPORTED = WIDER_MANIFESTS;
 
     private FeatureLevel() {}
 
-    /** What all coordinators must know before a setting of the policy changes. */
-    public static int ofSetting(String name) {
+    /** Returns the level that the pool needs before a policy setting can be changed. */
+    public static int requiredForSetting(String name) {
         if (name.startsWith("votes.")) {
             return VOTES;
         }

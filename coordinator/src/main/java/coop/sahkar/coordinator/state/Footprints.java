@@ -8,7 +8,7 @@ import java.util.OptionalInt;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Computes what a model's parts weigh from the names and sizes of its tensors. */
+/** Computes a model's memory footprint from the names and sizes of its tensors. */
 public final class Footprints {
     static final String EMBEDDING = "token_embd.weight";
     static final String OUTPUT = "output.weight";
@@ -18,16 +18,16 @@ public final class Footprints {
 
     private Footprints() {}
 
-    /** The footprint of a manifest that {@link ManifestRules} lets pass. */
+    /** Returns the footprint of a manifest that has passed {@link ManifestRules}. */
     public static ModelFootprint of(ModelManifest manifest) {
         long[] blocks = new long[manifest.blockCount()];
         long embedding = 0;
         long output = 0;
         long shared = 0;
         for (ModelManifest.Tensor tensor : manifest.tensors()) {
-            OptionalInt block = block(tensor.name());
+            OptionalInt block = blockIndex(tensor.name());
             if (block.isPresent()) {
-                // Those behind the last only predict, and nobody takes them.
+                // Layers beyond the last are for multi-token prediction and are never loaded.
                 if (block.getAsInt() < blocks.length) {
                     blocks[block.getAsInt()] += tensor.bytes();
                 }
@@ -52,8 +52,8 @@ public final class Footprints {
                         manifest.width(), manifest.vocabulary(), manifest.attentionHeads()));
     }
 
-    /** The block a tensor belongs to; empty for those outside the blocks. */
-    static OptionalInt block(String tensorName) {
+    /** Returns the index of the layer that a tensor belongs to; empty for other tensors. */
+    static OptionalInt blockIndex(String tensorName) {
         Matcher matcher = BLOCK.matcher(tensorName);
         return matcher.matches()
                 ? OptionalInt.of(Integer.parseInt(matcher.group(1)))

@@ -3,15 +3,15 @@ package coop.sahkar.coordinator.state;
 import coop.sahkar.proto.tls.Role;
 
 /**
- * A token with which nodes may join. Its secret is not known here.
+ * A join token. Only the hash of its secret is stored.
  *
- * @param hash SHA-256 of the secret, in hexadecimal digits
- * @param role what who joins becomes
- * @param usesLeft how many may still join
- * @param expiresAtMillis Unix time after which nobody may
+ * @param hash the SHA-256 of the secret, in hexadecimal
+ * @param role the role of nodes that join with it
+ * @param usesLeft how many more nodes may join
+ * @param expiresAtMillis the Unix time at which it expires
  */
 public record JoinTokenRecord(String hash, Role role, int usesLeft, long expiresAtMillis) {
-    JoinTokenRecord used() {
+    JoinTokenRecord afterUse() {
         return new JoinTokenRecord(hash, role, usesLeft - 1, expiresAtMillis);
     }
 }

@@ -1,14 +1,14 @@
 package coop.sahkar.coordinator.state;
 
-/** The replicated log cannot be had; the message is a sentence. */
+/** Thrown when the replicated log is unavailable. The message is suitable for users. */
 public class LogUnavailableException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    public LogUnavailableException(String sentence, Throwable cause) {
-        super(sentence, cause);
+    public LogUnavailableException(String message, Throwable cause) {
+        super(message, cause);
     }
 
-    public LogUnavailableException(String sentence) {
-        super(sentence);
+    public LogUnavailableException(String message) {
+        super(message);
     }
 }

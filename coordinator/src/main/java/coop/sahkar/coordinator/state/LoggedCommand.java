@@ -1,14 +1,14 @@
 package coop.sahkar.coordinator.state;
 
 /**
- * A command as it stands in the log.
+ * A command as stored in the log.
  *
- * @param id what makes it be applied once, however often it is sent
+ * @param id deduplicates the command if it is sent more than once
  * @param command the change
- * @param index of its entry, the same at every coordinator; 0 before it has one
+ * @param index the log index, identical on all coordinators; 0 before it is appended
  */
 public record LoggedCommand(CommandId id, Command command, long index) {
-    /** One that is to be written. */
+    /** Creates a command that has not been appended yet. */
     public LoggedCommand(CommandId id, Command command) {
         this(id, command, 0);
     }

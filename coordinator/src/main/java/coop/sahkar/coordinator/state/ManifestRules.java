@@ -10,59 +10,62 @@ import java.util.OptionalInt;
 import java.util.Set;
 
 /**
- * Finds what is wrong with a manifest, as far as a coordinator depends on it: what it plans with
- * must add up, and nobody may fill the pool's memory with a claim. Workers check the rest
- * (metadata, checksums) before they load a byte.
+ * Validates the parts of a manifest that a coordinator depends on: the numbers used for planning
+ * must be consistent, and a false claim must not be able to exhaust the pool's memory. Workers
+ * verify the rest (metadata, checksums) before loading anything.
  */
 public final class ManifestRules {
-    /** Bytes of one manifest in the log; the largest models known need less than a quarter. */
+    /**
+     * The size limit for a manifest in the log; the largest known models need less than a quarter
+     * of it.
+     */
     public static final int MAX_MANIFEST_BYTES = 8 * 1024 * 1024;
 
-    private static final int MAX_WORDS = 64;
+    private static final int MAX_NAME_CHARS = 64;
     private static final int SHA256_BYTES = 32;
     private static final int MAX_TENSOR_NAME = 256;
     private static final long MAX_FILE_BYTES = 1L << 50;
     private static final long MAX_KV_BYTES = 1L << 32;
 
-    /** Before {@link FeatureLevel#WIDER_MANIFESTS}. */
-    private static final int OLDER_MAX_TENSORS = 32_768;
+    /** The limit below {@link FeatureLevel#WIDER_MANIFESTS}. */
+    private static final int LEGACY_MAX_TENSORS = 32_768;
 
     private ManifestRules() {}
 
     /**
-     * A sentence about what coordinators of a feature level would refuse of a manifest that may
-     * well be right; empty when they would take it. All must judge an entry of the log alike.
+     * Returns why coordinators at this feature level would refuse an otherwise valid manifest;
+     * empty if they would accept it. All coordinators must judge a log entry the same way.
      */
-    private static Optional<String> tooNew(ModelManifest manifest, int level) {
+    private static Optional<String> checkFeatureLevel(ModelManifest manifest, int level) {
         if (level >= FeatureLevel.WIDER_MANIFESTS) {
             return Optional.empty();
         }
         List<String> names = manifest.tensors().stream().map(ModelManifest.Tensor::name).toList();
         try {
-            require(names.size() <= OLDER_MAX_TENSORS, "%s tensors", names.size());
+            require(names.size() <= LEGACY_MAX_TENSORS, "%s tensors", names.size());
             require(names.contains(Footprints.OUTPUT_NORM), "no %s", Footprints.OUTPUT_NORM);
             for (String name : names) {
                 require(
-                        Footprints.block(name).orElse(0) < manifest.blockCount(),
+                        Footprints.blockIndex(name).orElse(0) < manifest.blockCount(),
                         "blocks beyond the last, which only predict");
             }
             return Optional.empty();
-        } catch (InvalidManifestException wrong) {
+        } catch (InvalidManifestException e) {
             return Optional.of(
                     "not every coordinator of the pool knows models with "
-                            + wrong.getMessage()
+                            + e.getMessage()
                             + "; give them this release first, and wait a moment");
         }
     }
 
-    /** A sentence about the first thing that is wrong at a feature level; empty when nothing is. */
-    public static Optional<String> problem(ModelManifest manifest, int level) {
-        return problem(manifest).or(() -> tooNew(manifest, level));
+    /** Returns the first validation error at this feature level; empty if the manifest is valid. */
+    public static Optional<String> validate(ModelManifest manifest, int level) {
+        return validate(manifest).or(() -> checkFeatureLevel(manifest, level));
     }
 
-    private static Optional<String> problem(ModelManifest manifest) {
+    private static Optional<String> validate(ModelManifest manifest) {
         try {
-            checkWords(manifest);
+            checkStrings(manifest);
             checkNumbers(manifest);
             Set<String> names = new LinkedHashSet<>();
             for (ModelManifest.Tensor tensor : manifest.tensors()) {
@@ -72,12 +75,12 @@ public final class ManifestRules {
             checkBlocks(manifest, names);
             checkRanges(manifest);
             return Optional.empty();
-        } catch (InvalidManifestException wrong) {
-            return Optional.of("the manifest cannot be right: " + wrong.getMessage());
+        } catch (InvalidManifestException e) {
+            return Optional.of("the manifest cannot be right: " + e.getMessage());
         }
     }
 
-    private static void checkWords(ModelManifest manifest) {
+    private static void checkStrings(ModelManifest manifest) {
         require(
                 manifest.encoded().bytes().length <= MAX_MANIFEST_BYTES,
                 "it has more than %s bytes",
@@ -92,22 +95,23 @@ public final class ManifestRules {
                 manifest.digest().matches("[0-9a-f]{64}"),
                 "the digest must be the 32 bytes of a SHA-256");
         require(
-                manifest.architecture().matches("[A-Za-z0-9._-]{1," + MAX_WORDS + "}"),
+                manifest.architecture().matches("[A-Za-z0-9._-]{1," + MAX_NAME_CHARS + "}"),
                 "the architecture must be a short name");
-        require(manifest.quantization().length() <= MAX_WORDS, "the quantization is too long");
+        require(manifest.quantization().length() <= MAX_NAME_CHARS, "the quantization is too long");
     }
 
     private static void checkNumbers(ModelManifest m) {
-        within("block_count", m.blockCount(), 1, Limits.MAX_BLOCKS);
-        within("width", m.width(), 1, Limits.MAX_WIDTH);
-        within("vocabulary", m.vocabulary(), 1, Integer.MAX_VALUE);
-        within("context_length", m.contextLength(), 1, Integer.MAX_VALUE);
-        within("grain", m.grain(), 1, m.blockCount());
-        within("file_bytes", m.fileBytes(), 1, MAX_FILE_BYTES);
-        within("kv_bytes_per_position_per_block", m.kvBytesPerPositionPerBlock(), 0, MAX_KV_BYTES);
-        within("attention_heads", m.attentionHeads(), 0, Limits.MAX_ATTENTION_HEADS);
-        within("tensors", m.tensors().size(), 1, Limits.MAX_TENSORS);
-        within("key_values.bytes", m.keyValueBytes(), 0, m.fileBytes());
+        requireInRange("block_count", m.blockCount(), 1, Limits.MAX_BLOCKS);
+        requireInRange("width", m.width(), 1, Limits.MAX_WIDTH);
+        requireInRange("vocabulary", m.vocabulary(), 1, Integer.MAX_VALUE);
+        requireInRange("context_length", m.contextLength(), 1, Integer.MAX_VALUE);
+        requireInRange("grain", m.grain(), 1, m.blockCount());
+        requireInRange("file_bytes", m.fileBytes(), 1, MAX_FILE_BYTES);
+        requireInRange(
+                "kv_bytes_per_position_per_block", m.kvBytesPerPositionPerBlock(), 0, MAX_KV_BYTES);
+        requireInRange("attention_heads", m.attentionHeads(), 0, Limits.MAX_ATTENTION_HEADS);
+        requireInRange("tensors", m.tensors().size(), 1, Limits.MAX_TENSORS);
+        requireInRange("key_values.bytes", m.keyValueBytes(), 0, m.fileBytes());
     }
 
     private static void checkTensor(ModelManifest manifest, ModelManifest.Tensor tensor) {
@@ -140,7 +144,7 @@ public final class ManifestRules {
     private static void checkBlocks(ModelManifest manifest, Set<String> names) {
         boolean[] present = new boolean[manifest.blockCount()];
         for (String name : names) {
-            OptionalInt block = Footprints.block(name);
+            OptionalInt block = Footprints.blockIndex(name);
             if (block.isPresent() && block.getAsInt() < present.length) {
                 present[block.getAsInt()] = true;
             }
@@ -155,37 +159,37 @@ public final class ManifestRules {
         List<ModelManifest.Tensor> sorted = new ArrayList<>(manifest.tensors());
         sorted.sort(Comparator.comparingLong(ModelManifest.Tensor::offset));
         for (int i = 1; i < sorted.size(); i++) {
-            ModelManifest.Tensor before = sorted.get(i - 1);
+            ModelManifest.Tensor previous = sorted.get(i - 1);
             require(
-                    before.offset() + before.bytes() <= sorted.get(i).offset(),
+                    previous.offset() + previous.bytes() <= sorted.get(i).offset(),
                     "tensors %s and %s overlap",
-                    before.name(),
+                    previous.name(),
                     sorted.get(i).name());
         }
     }
 
-    private static void within(String name, long value, long least, long most) {
+    private static void requireInRange(String name, long value, long min, long max) {
         require(
-                value >= least && value <= most,
+                value >= min && value <= max,
                 "%s is %s but must lie between %s and %s",
                 name,
                 value,
-                least,
-                most);
+                min,
+                max);
     }
 
     @SuppressWarnings({"FormatStringAnnotation", "AnnotateFormatMethod"})
-    private static void require(boolean holds, String sentence, Object... values) {
-        if (!holds) {
-            throw new InvalidManifestException(sentence.formatted(values));
+    private static void require(boolean condition, String message, Object... values) {
+        if (!condition) {
+            throw new InvalidManifestException(message.formatted(values));
         }
     }
 
     private static final class InvalidManifestException extends RuntimeException {
         private static final long serialVersionUID = 1;
 
-        InvalidManifestException(String sentence) {
-            super(sentence, null, false, false);
+        InvalidManifestException(String message) {
+            super(message, null, false, false);
         }
     }
 }

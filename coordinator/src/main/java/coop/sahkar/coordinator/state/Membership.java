@@ -6,21 +6,20 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Who belongs to the co-operative, and who may join it. A node stands here from its joining until
- * it is revoked, whether or not it has a certificate that is in time.
+ * The enrolled nodes and the open join tokens. A node is listed from enrollment until revocation,
+ * even if its certificate has expired.
  *
- * @param tokens tokens that were not used up, by the hash of their secret in hexadecimal digits
- * @param nodes enrolled nodes, by role and id as in {@link NodeRecord#key()}
- * @param revoked numbers of revoked enrolments, each with the Unix time in milliseconds by which
- *     all its certificates have expired
- * @param excluded workers that take no part, by id
+ * @param tokens tokens with uses left, by the hexadecimal hash of their secret
+ * @param nodes enrolled nodes, by {@link NodeRecord#key()}
+ * @param revoked the numbers of revoked enrollments, each with the Unix time in milliseconds by
+ *     which all its certificates have expired
+ * @param excluded excluded workers, by id
  */
 public record Membership(
         SortedMap<String, JoinTokenRecord> tokens,
         SortedMap<String, NodeRecord> nodes,
         SortedMap<Long, Long> revoked,
         SortedMap<String, Exclusion> excluded) {
-    /** Nobody. */
     public static final Membership EMPTY =
             new Membership(new TreeMap<>(), new TreeMap<>(), new TreeMap<>(), new TreeMap<>());
 
@@ -31,7 +30,7 @@ public record Membership(
         excluded = Collections.unmodifiableSortedMap(new TreeMap<>(excluded));
     }
 
-    /** The same, none of its nodes with that role. */
+    /** Returns a copy without the nodes of that role. */
     public Membership without(Role role) {
         SortedMap<String, NodeRecord> others = new TreeMap<>(nodes);
         others.values().removeIf(node -> node.role() == role);

@@ -9,18 +9,20 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** How members come and go: a part of {@link Transition}, and as pure. */
+/**
+ * State transitions for join tokens, enrollment and revocation; a pure part of {@link Transition}.
+ */
 public final class MembershipRules {
-    /** Tokens that may be open at once. */
+    /** The maximum number of open join tokens. */
     public static final int MAX_TOKENS = 1000;
 
-    /** Nodes that may have joined. */
+    /** The maximum number of enrolled nodes. */
     public static final int MAX_NODES = 20_000;
 
-    /** Revoked enrolments that are watched for. */
+    /** The maximum size of the revocation list. */
     public static final int MAX_REVOKED = 20_000;
 
-    /** How many may join with one token. */
+    /** The maximum number of nodes that may join with one token. */
     public static final int MAX_USES = 10_000;
 
     private static final int HASH_DIGITS = 64;
@@ -49,36 +51,39 @@ public final class MembershipRules {
                     Reason.FULL,
                     "%s tokens are open already; wait until some expire".formatted(MAX_TOKENS));
         }
-        return RuleResult.to(
-                StateChange.members(
+        return RuleResult.accept(
+                StateChange.withMembers(
                         state,
                         new Membership(
                                 tokens, members.nodes(), members.revoked(), members.excluded())));
     }
 
     static RuleResult enrol(PoolState state, EnrolNode enrol) {
-        Optional<Refusal> refusal = problem(state.members(), enrol);
+        Optional<Refusal> refusal = validate(state.members(), enrol);
         if (refusal.isPresent()) {
             return new RuleResult(state, refusal.get());
         }
         Membership members = state.members();
         NodeRecord node = enrol.node();
         SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
-        NodeRecord known = nodes.get(node.key());
-        nodes.put(node.key(), known == null ? node : known);
+        NodeRecord existing = nodes.get(node.key());
+        nodes.put(node.key(), existing == null ? node : existing);
         SortedMap<String, JoinTokenRecord> tokens = new TreeMap<>(members.tokens());
         JoinTokenRecord token = tokens.remove(enrol.tokenHash());
         if (token != null && token.usesLeft() > 1) {
-            tokens.put(token.hash(), token.used());
+            tokens.put(token.hash(), token.afterUse());
         }
-        return RuleResult.to(
-                StateChange.members(
+        return RuleResult.accept(
+                StateChange.withMembers(
                         state,
                         new Membership(tokens, nodes, members.revoked(), members.excluded())));
     }
 
-    /** Why a node may not join; empty if it may. Also asked before anything is written. */
-    public static Optional<Refusal> problem(Membership members, EnrolNode enrol) {
+    /**
+     * Returns why a node may not enroll; empty if it may. Also called before the command is
+     * proposed.
+     */
+    public static Optional<Refusal> validate(Membership members, EnrolNode enrol) {
         NodeRecord node = enrol.node();
         int keyBytes = node.nodeKey().bytes().length;
         if (node.id().isEmpty()
@@ -101,8 +106,8 @@ public final class MembershipRules {
                                 .formatted(token.role().word(), node.role().word()));
             }
         }
-        NodeRecord known = members.nodes().get(node.key());
-        if (known != null && !known.nodeKey().equals(node.nodeKey())) {
+        NodeRecord existing = members.nodes().get(node.key());
+        if (existing != null && !existing.nodeKey().equals(node.nodeKey())) {
             return refusal(
                     Reason.INVALID,
                     "another node is %s %s already; take another id, or revoke that one first"
@@ -114,7 +119,7 @@ public final class MembershipRules {
                     "the certificate of %s %s was revoked"
                             .formatted(node.role().word(), node.id()));
         }
-        return known == null && members.nodes().size() >= MAX_NODES
+        return existing == null && members.nodes().size() >= MAX_NODES
                 ? refusal(Reason.FULL, "%s nodes have joined already".formatted(MAX_NODES))
                 : Optional.empty();
     }
@@ -143,8 +148,8 @@ public final class MembershipRules {
                     "%s certificates are revoked already; wait until some expire"
                             .formatted(MAX_REVOKED));
         }
-        return RuleResult.to(
-                StateChange.members(
+        return RuleResult.accept(
+                StateChange.withMembers(
                         state,
                         new Membership(members.tokens(), nodes, revoked, members.excluded())));
     }

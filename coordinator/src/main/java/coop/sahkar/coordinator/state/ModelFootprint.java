@@ -5,16 +5,16 @@ import coop.sahkar.proto.Span;
 import java.util.List;
 
 /**
- * What a model's parts weigh. A head also holds the embedding, a tail the output matrix and norm;
- * where the two matrices are one (tied), a whole model holds it once.
+ * The sizes of a model's parts. A head also holds the embedding, and a tail the output matrix and
+ * norm. With tied embeddings, a shard that is both head and tail holds the matrix once.
  *
- * @param blockBytes weight bytes of each block
- * @param embeddingBytes what a head adds
- * @param outputBytes what a tail adds
- * @param tied whether the tail's matrix is the embedding
- * @param sharedBytes what every shard needs besides (rope factors, norms)
- * @param kvBytesPerPositionPerBlock KV bytes one position takes in one block
- * @param buffers what a shard takes besides weights and KV
+ * @param blockBytes the weight bytes of each layer
+ * @param embeddingBytes the extra bytes of a head
+ * @param outputBytes the extra bytes of a tail
+ * @param tied whether the output matrix is the embedding matrix
+ * @param sharedBytes the bytes that every shard needs (RoPE factors, norms)
+ * @param kvBytesPerPositionPerBlock the KV cache bytes per position and layer
+ * @param buffers a shard's memory apart from weights and KV cache
  */
 public record ModelFootprint(
         List<Long> blockBytes,
@@ -34,7 +34,7 @@ public record ModelFootprint(
 
     /** Weight bytes of the shard of {@code span}. */
     public long weightBytes(Span span) {
-        long sum = sharedBytes + blocksOf(span);
+        long sum = sharedBytes + blockBytesOf(span);
         boolean head = span.isHead();
         boolean tail = span.isTail(blockCount());
         sum += head ? embeddingBytes : 0;
@@ -42,9 +42,12 @@ public record ModelFootprint(
         return sum;
     }
 
-    /** Weight bytes read to decode one token: of the embedding only a row is. */
+    /**
+     * Returns the weight bytes read to decode one token. The embedding is ignored, since only one
+     * row is read.
+     */
     public long decodeBytes(Span span) {
-        return blocksOf(span) + (span.isTail(blockCount()) ? outputBytes : 0);
+        return blockBytesOf(span) + (span.isTail(blockCount()) ? outputBytes : 0);
     }
 
     /** KV bytes of {@code positions} positions in {@code span}. */
@@ -52,14 +55,14 @@ public record ModelFootprint(
         return positions * span.length() * kvBytesPerPositionPerBlock;
     }
 
-    /** Memory the shard of {@code span} takes with so many KV positions. */
+    /** Returns the total memory of the shard of {@code span} with this KV cache size. */
     public long memoryBytes(Span span, int kvCells) {
         return weightBytes(span)
                 + kvBytes(span, kvCells)
                 + buffers.bytes(span.isTail(blockCount()), kvCells);
     }
 
-    private long blocksOf(Span span) {
+    private long blockBytesOf(Span span) {
         long sum = 0;
         for (long bytes : blockBytes.subList(span.first(), span.end())) {
             sum += bytes;

@@ -5,22 +5,22 @@ import coop.sahkar.proto.LlamaRelease;
 import java.util.List;
 
 /**
- * What a model consists of, as far as a coordinator must understand it.
+ * The parts of a model's manifest that a coordinator needs.
  *
- * @param name what people call it: the part of the id before {@code @}
- * @param digest 64 hexadecimal digits: the part of the id after {@code @}
+ * @param name the display name; the part of the id before {@code @}
+ * @param digest 64 hexadecimal digits; the part of the id after {@code @}
  * @param architecture GGUF's {@code general.architecture}
- * @param quantization what people call the quantization
- * @param blockCount transformer layers
- * @param width floats of one hidden state
- * @param vocabulary tokens
- * @param contextLength longest context it was trained for, in positions
- * @param grain spans begin at multiples of so many blocks, and have at least so many
- * @param oldestRelease first llama.cpp that loads it
- * @param fileBytes bytes of the published file
- * @param kvBytesPerPositionPerBlock KV bytes one position takes in one block
- * @param attentionHeads query heads of a block; 0 where that is not said
- * @param keyValueBytes bytes of the file's key-value section
+ * @param quantization the quantization's display name
+ * @param blockCount the number of transformer layers
+ * @param width the size of a hidden state, in floats
+ * @param vocabulary the vocabulary size
+ * @param contextLength the training context length, in positions
+ * @param grain spans begin at multiples of this many layers and have at least this many
+ * @param oldestRelease the oldest llama.cpp release that loads it
+ * @param fileBytes the size of the published file
+ * @param kvBytesPerPositionPerBlock the KV cache bytes per position and layer
+ * @param attentionHeads query heads per layer; 0 if unspecified
+ * @param keyValueBytes the size of the GGUF metadata section
  * @param tensors every tensor, in file order
  * @param encoded the manifest exactly as it was published
  */
@@ -45,12 +45,12 @@ public record ModelManifest(
     /**
      * One tensor of the file.
      *
-     * @param name as in the file
-     * @param type ggml's number of its type
-     * @param shape elements along each dimension, fastest first
-     * @param offset where its data begins in the file
-     * @param bytes how long its data is
-     * @param digestBytes length of its checksum; 32 in an honest manifest
+     * @param name its GGUF name
+     * @param type the ggml type id
+     * @param shape the elements along each dimension, fastest varying first
+     * @param offset the file offset of its data
+     * @param bytes the length of its data
+     * @param digestBytes the length of its checksum; 32 in a valid manifest
      */
     public record Tensor(
             String name, int type, List<Long> shape, long offset, long bytes, int digestBytes) {
@@ -63,12 +63,12 @@ public record ModelManifest(
         tensors = List.copyOf(tensors);
     }
 
-    /** {@code name@digest}. */
+    /** Returns {@code name@digest}. */
     public String id() {
         return name + "@" + digest;
     }
 
-    /** Where it may be cut. */
+    /** Returns the points at which the model may be split. */
     public Cuts cuts() {
         return new Cuts(blockCount, grain);
     }

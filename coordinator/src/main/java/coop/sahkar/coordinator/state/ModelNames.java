@@ -1,21 +1,17 @@
 package coop.sahkar.coordinator.state;
 
-/** How callers name models. */
+/** Converts model names to and from Ollama's tagged form. */
 public final class ModelNames {
-    /** What Ollama's clients put behind a name that has no tag. */
+    /** The tag that Ollama clients append to an untagged name. */
     private static final String LATEST = ":latest";
 
     private ModelNames() {}
 
-    /** The name as Ollama tells it. */
-    public static String tagged(String name) {
+    public static String withLatestTag(String name) {
         return name + LATEST;
     }
 
-    /** The name without the tag that says nothing. */
-    public static String bare(String named) {
-        return named.endsWith(LATEST)
-                ? named.substring(0, named.length() - LATEST.length())
-                : named;
+    public static String stripLatestTag(String name) {
+        return name.endsWith(LATEST) ? name.substring(0, name.length() - LATEST.length()) : name;
     }
 }

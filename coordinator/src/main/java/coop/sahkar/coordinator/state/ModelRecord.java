@@ -6,13 +6,13 @@ import java.util.stream.Stream;
 /**
  * A published model.
  *
- * @param manifest what it consists of
- * @param footprint what its blocks weigh, computed from the manifest
- * @param sources where its bytes can be had
- * @param minStages cut it into at least this many spans; 0 for as few as fit
- * @param publishedAtMillis Unix time of its first publication
- * @param goneAtMillis Unix time from which it is withdrawn; 0 when it stays
- * @param draftModelId the published model that guesses what this one will say; empty for none
+ * @param manifest its manifest
+ * @param footprint its sizes, computed from the manifest
+ * @param sources the URLs from which its weights can be downloaded
+ * @param minStages the minimum number of spans; 0 for as few as fit
+ * @param publishedAtMillis the Unix time of its first publication
+ * @param withdrawnAtMillis the Unix time of its withdrawal; 0 if none is scheduled
+ * @param draftModelId the published draft model for speculative decoding; empty for none
  */
 public record ModelRecord(
         ModelManifest manifest,
@@ -20,20 +20,20 @@ public record ModelRecord(
         List<String> sources,
         int minStages,
         long publishedAtMillis,
-        long goneAtMillis,
+        long withdrawnAtMillis,
         String draftModelId) {
     public ModelRecord {
         sources = List.copyOf(sources);
     }
 
-    /** A model that was published just now. */
+    /** Creates a newly published model. */
     public ModelRecord(
             ModelManifest manifest, List<String> sources, int minStages, long publishedAtMillis) {
         this(manifest, Footprints.of(manifest), sources, minStages, publishedAtMillis, 0, "");
     }
 
-    /** The same model, to go at another time; 0: it stays. */
-    public ModelRecord goneAt(long unixMillis) {
+    /** Returns a copy with another withdrawal time; 0 cancels the withdrawal. */
+    public ModelRecord withWithdrawalAt(long unixMillis) {
         return new ModelRecord(
                 manifest,
                 footprint,
@@ -44,49 +44,55 @@ public record ModelRecord(
                 draftModelId);
     }
 
-    /** The same model with another draft model; empty: with none. */
-    public ModelRecord draftedBy(String modelId) {
+    /** Returns a copy with another draft model; empty for none. */
+    public ModelRecord withDraftModel(String modelId) {
         return new ModelRecord(
-                manifest, footprint, sources, minStages, publishedAtMillis, goneAtMillis, modelId);
+                manifest,
+                footprint,
+                sources,
+                minStages,
+                publishedAtMillis,
+                withdrawnAtMillis,
+                modelId);
     }
 
-    /** Whether it is withdrawn, though answers under way may still end. */
-    public boolean gone(long unixMillis) {
-        return goneAtMillis != 0 && unixMillis >= goneAtMillis;
+    /** True if the model is withdrawn. Generations in progress may still finish. */
+    public boolean isWithdrawn(long unixMillis) {
+        return withdrawnAtMillis != 0 && unixMillis >= withdrawnAtMillis;
     }
 
-    /** {@code name@digest}. */
+    /** Returns {@code name@digest}. */
     public String id() {
         return manifest.id();
     }
 
     /**
-     * Where its bytes can be had once it is published again from {@code named}: a publisher takes
-     * the place of the last one, and web addresses stay unless others are named.
+     * Returns the sources after publishing again from the given ones: a new publisher replaces the
+     * previous one, and web URLs stay unless new ones are given.
      */
-    public List<String> sourcesWith(List<String> named) {
-        if (named.stream().anyMatch(ModelRecord::onTheWeb)) {
-            return named;
+    public List<String> mergeSources(List<String> newSources) {
+        if (newSources.stream().anyMatch(ModelRecord::isWebSource)) {
+            return newSources;
         }
-        return Stream.concat(named.stream(), sources.stream().filter(ModelRecord::onTheWeb))
-                .limit(Math.max(named.size(), Transition.MAX_SOURCES))
+        return Stream.concat(newSources.stream(), sources.stream().filter(ModelRecord::isWebSource))
+                .limit(Math.max(newSources.size(), Transition.MAX_SOURCES))
                 .toList();
     }
 
-    /** Whether it is a web address, not a publisher of this pool. */
-    public static boolean onTheWeb(String source) {
+    /** True for an HTTP or HTTPS URL, as opposed to a publisher in this pool. */
+    public static boolean isWebSource(String source) {
         return source.startsWith("http");
     }
 
-    /** The same model, to be had elsewhere and cut otherwise. */
-    public ModelRecord with(List<String> newSources, int newMinStages) {
+    /** Returns a copy with other sources and another minimum number of stages. */
+    public ModelRecord republished(List<String> newSources, int newMinStages) {
         return new ModelRecord(
                 manifest,
                 footprint,
                 newSources,
                 newMinStages,
                 publishedAtMillis,
-                goneAtMillis,
+                withdrawnAtMillis,
                 draftModelId);
     }
 }

@@ -3,21 +3,21 @@ package coop.sahkar.coordinator.state;
 import coop.sahkar.proto.tls.Role;
 
 /**
- * A node that has joined.
+ * An enrolled node.
  *
- * @param role what it is
- * @param id its id, unique among those of its role
- * @param number stands for its key in its certificates; revoking goes by it
- * @param nodeKey its Ed25519 key, X.509 SubjectPublicKeyInfo
+ * @param role its role
+ * @param id its id, unique within the role
+ * @param number the enrollment number in its certificates, which identifies its key for revocation
+ * @param nodeKey its Ed25519 public key, as X.509 SubjectPublicKeyInfo
  * @param joinedAtMillis Unix time
  */
 public record NodeRecord(Role role, String id, long number, Encoded nodeKey, long joinedAtMillis) {
-    /** What it is found by. */
+    /** Returns this node's key in the membership map. */
     public String key() {
         return key(role, id);
     }
 
-    /** What a node is found by. */
+    /** Returns the membership map key for a role and id. */
     public static String key(Role role, String id) {
         return role.word() + "/" + id;
     }

@@ -3,9 +3,9 @@ package coop.sahkar.coordinator.state;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a command led to.
+ * The result of applying a command.
  *
- * @param state the state after it; when refused, the same but for the record of the refusal
- * @param refusal why nothing changed; null when it was accepted
+ * @param state the next state; after a refusal, unchanged except for the record of that refusal
+ * @param refusal why the command was refused; null if it was accepted
  */
 public record Outcome(PoolState state, @Nullable Refusal refusal) {}

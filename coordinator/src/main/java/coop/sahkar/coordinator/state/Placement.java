@@ -6,10 +6,10 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Which worker should hold which shards.
+ * The assignment of shards to workers.
  *
- * @param generation its number; 0 is the empty placement of a new pool
- * @param parent the generation it was made from
+ * @param generation the version number; 0 is the empty placement of a new pool
+ * @param parent the generation it was derived from
  * @param assignments the shards of each worker that has any, by worker id
  */
 public record Placement(
@@ -24,7 +24,7 @@ public record Placement(
         assignments = Collections.unmodifiableSortedMap(copy);
     }
 
-    /** What {@code workerId} should hold; empty for a worker that has no part in it. */
+    /** Returns the shards assigned to a worker; empty if it has none. */
     public List<AssignedShard> of(String workerId) {
         return assignments.getOrDefault(workerId, List.of());
     }

@@ -8,20 +8,20 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 
-/** What every placement must hold to, whoever made it. */
+/** Validates the invariants of every placement, whichever coordinator proposed it. */
 final class PlacementRules {
     private PlacementRules() {}
 
-    static Optional<Refusal> problem(PoolState state, Placement placement) {
+    static Optional<Refusal> validate(PoolState state, Placement placement) {
         for (Map.Entry<String, List<AssignedShard>> entry : placement.assignments().entrySet()) {
             if (!state.workers().containsKey(entry.getKey())) {
                 return stale("worker %s is not known".formatted(entry.getKey()));
             }
             Set<AssignedShard> seen = new LinkedHashSet<>();
             for (AssignedShard shard : entry.getValue()) {
-                Optional<Refusal> wrong = problem(state, shard);
-                if (wrong.isPresent()) {
-                    return wrong;
+                Optional<Refusal> error = validate(state, shard);
+                if (error.isPresent()) {
+                    return error;
                 }
                 if (!seen.add(shard)) {
                     return invalid("worker %s has a shard twice".formatted(entry.getKey()));
@@ -31,7 +31,7 @@ final class PlacementRules {
         return Optional.empty();
     }
 
-    private static Optional<Refusal> problem(PoolState state, AssignedShard shard) {
+    private static Optional<Refusal> validate(PoolState state, AssignedShard shard) {
         ModelRecord model = state.models().get(shard.modelId());
         if (model == null) {
             return stale("model %s is not published".formatted(shard.modelId()));
@@ -50,11 +50,11 @@ final class PlacementRules {
         return Optional.empty();
     }
 
-    private static Optional<Refusal> stale(String what) {
-        return Optional.of(new Refusal(Reason.STALE, "the placement does not fit: " + what));
+    private static Optional<Refusal> stale(String detail) {
+        return Optional.of(new Refusal(Reason.STALE, "the placement does not fit: " + detail));
     }
 
-    private static Optional<Refusal> invalid(String what) {
-        return Optional.of(new Refusal(Reason.INVALID, "the placement is wrong: " + what));
+    private static Optional<Refusal> invalid(String detail) {
+        return Optional.of(new Refusal(Reason.INVALID, "the placement is wrong: " + detail));
     }
 }

@@ -7,15 +7,15 @@ import coop.sahkar.governance.PolicySettings;
 import java.util.List;
 import java.util.Map;
 
-/** What becomes of the policy when single settings of it change. Pure. */
+/** State transitions that change individual policy settings. Pure. */
 final class PolicyRules {
-    /** Settings of one command. */
+    /** The maximum number of settings per command. */
     static final int MAX_SETTINGS = 256;
 
-    private static final int MAX_SHOWN = 64;
+    private static final int MAX_QUOTED_CHARS = 64;
 
-    /** Two could block each other for ever. */
-    private static final int LEAST_MEMBERS = 3;
+    /** Two members could deadlock forever. */
+    private static final int MIN_MEMBERS = 3;
 
     private static final String MEMBERS_DECIDE =
             "the members of this pool decide about its policy; propose it to them with 'sahkar vote propose'";
@@ -29,56 +29,59 @@ final class PolicyRules {
                     Reason.INVALID,
                     "at most %s settings are changed at once".formatted(MAX_SETTINGS));
         }
-        Map<String, String> now = state.settings().all();
+        Map<String, String> current = state.settings().all();
         for (Setting expected : change.expected()) {
-            String is = now.getOrDefault(expected.name(), "");
-            if (!is.equals(expected.value())) {
+            String actual = current.getOrDefault(expected.name(), "");
+            if (!actual.equals(expected.value())) {
                 return RuleResult.refuse(
                         state,
                         Reason.STALE,
                         "%s is '%s' and not '%s'"
-                                .formatted(shown(expected.name()), is, shown(expected.value())));
+                                .formatted(
+                                        truncate(expected.name()),
+                                        actual,
+                                        truncate(expected.value())));
             }
         }
-        return unlessMembersDecide(state, with(state, change.settings()));
+        return unlessMembersDecide(state, apply(state, change.settings()));
     }
 
-    /** The state with other settings, all or none. */
-    static RuleResult with(PoolState state, List<Setting> settings) {
+    /** Applies the settings atomically. */
+    static RuleResult apply(PoolState state, List<Setting> settings) {
         PolicySettings after = state.settings();
         try {
             for (Setting setting : settings) {
                 after = after.with(setting.name(), setting.value());
             }
-        } catch (IllegalArgumentException wrong) {
-            return RuleResult.refuse(state, Reason.INVALID, String.valueOf(wrong.getMessage()));
+        } catch (IllegalArgumentException e) {
+            return RuleResult.refuse(state, Reason.INVALID, String.valueOf(e.getMessage()));
         }
-        boolean handsOver =
+        boolean enablesVoting =
                 after.votes().membersDecide() && !state.assembly().rules().membersDecide();
-        if (handsOver && VoteRules.members(state, Long.MAX_VALUE).size() < LEAST_MEMBERS) {
+        if (enablesVoting && VoteRules.eligibleVoters(state, Long.MAX_VALUE).size() < MIN_MEMBERS) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "members can decide once there are %s with a key of their own; 'sahkar keys create --account NAME' makes one"
-                            .formatted(LEAST_MEMBERS));
+                            .formatted(MIN_MEMBERS));
         }
         RuleResult access = AccountRules.setAccess(state, after.access());
         return access.refusal() != null
                 ? access
-                : RuleResult.to(
-                        StateChange.assembly(
-                                StateChange.policy(access.state(), after.policy()),
+                : RuleResult.accept(
+                        StateChange.withAssembly(
+                                StateChange.withPolicy(access.state(), after.policy()),
                                 state.assembly().with(after.votes())));
     }
 
-    /** Where members decide, operators do not. */
-    static RuleResult unlessMembersDecide(PoolState state, RuleResult step) {
+    /** Refuses an operator's change if the policy is decided by member votes. */
+    static RuleResult unlessMembersDecide(PoolState state, RuleResult result) {
         return state.assembly().rules().membersDecide()
                 ? RuleResult.refuse(state, Reason.INVALID, MEMBERS_DECIDE)
-                : step;
+                : result;
     }
 
-    private static String shown(String text) {
-        return text.substring(0, Math.min(text.length(), MAX_SHOWN));
+    private static String truncate(String text) {
+        return text.substring(0, Math.min(text.length(), MAX_QUOTED_CHARS));
     }
 }

@@ -15,21 +15,21 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Everything the coordinators agree on. Immutable; only {@link Transition} makes the next one. Maps
- * are sorted, so that every coordinator walks them in the same order.
+ * The replicated state. Immutable; only {@link Transition} produces the next one. Maps are sorted,
+ * so that every coordinator iterates over them in the same order.
  *
- * @param policy the rules in force
- * @param workers every worker the pool knows, by id; present or not
+ * @param policy the active policy
+ * @param workers every registered worker, online or not, by id
  * @param models every published model, by id
- * @param placement the placement in force
+ * @param placement the active placement
  * @param ticketKeys the keys that sign session tickets, by key id
- * @param accounts who may ask, with which keys, and how much
- * @param ledger who gave tokens, and who used them
- * @param cluster what the coordinators say of themselves
- * @param members who has joined the co-operative, and who may
- * @param assembly what members vote on, and how
- * @param recent the commands applied last, oldest first, at most {@link Transition#MAX_RECENT}: a
- *     command that is sent again is answered from here and not applied again
+ * @param accounts accounts, API keys and limits
+ * @param ledger credits earned and spent
+ * @param cluster the coordinators and the feature level
+ * @param members enrolled nodes and join tokens
+ * @param assembly proposals and voting rules
+ * @param recent the last {@link Transition#MAX_RECENT} applied commands at most, oldest first; a
+ *     duplicate gets its result from here and is not applied again
  */
 public record PoolState(
         Policy policy,
@@ -44,10 +44,10 @@ public record PoolState(
         ProposalRegistry assembly,
         List<AppliedCommand> recent) {
 
-    /** A new pool. */
+    /** The state of a new pool. */
     public static final PoolState EMPTY =
             new PoolState(
-                    Policy.FIRST,
+                    Policy.INITIAL,
                     new TreeMap<>(),
                     new TreeMap<>(),
                     Placement.EMPTY,
@@ -59,7 +59,9 @@ public record PoolState(
                     ProposalRegistry.EMPTY,
                     List.of());
 
-    /** A pool of machines and models, without accounts, books, or coordinators that spoke. */
+    /**
+     * Creates a state with workers and models but no accounts, ledger or announced coordinators.
+     */
     public PoolState(
             Policy policy,
             SortedMap<String, WorkerRecord> workers,
@@ -88,12 +90,15 @@ public record PoolState(
         recent = List.copyOf(recent);
     }
 
-    /** Everything that people set, in force. */
+    /** Returns all configurable settings with their current values. */
     public PolicySettings settings() {
         return new PolicySettings(policy, accounts.access(), assembly.rules());
     }
 
-    /** The account of the ledger that a worker earns for; an excluded one earns nothing. */
+    /**
+     * Returns the ledger account credited for a worker's work; an excluded worker's credit goes to
+     * the commons.
+     */
     public String accountOf(String workerId) {
         if (members.excluded().containsKey(workerId)) {
             return AccountName.COMMONS;
@@ -103,27 +108,30 @@ public record PoolState(
     }
 
     /**
-     * The key that tickets and passes under this id are signed with; null when the pool knows none.
+     * Returns the public key that verifies tickets and coordinator passes with this key id; null if
+     * unknown.
      *
-     * @throws IllegalArgumentException if what it knows is not an Ed25519 key
+     * @throws IllegalArgumentException if the stored key is not an Ed25519 key
      */
     public @Nullable PublicKey ticketKey(String keyId) {
         TicketKeyRecord key = ticketKeys.get(keyId);
         return key == null ? null : Tickets.publicKey(key.publicKey().bytes());
     }
 
-    /** Most positions of a session with a model: what it was made for, within the policy. */
+    /**
+     * Returns a session's maximum positions: the model's training context, capped by the policy.
+     */
     public int contextLength(ModelRecord model) {
         return Math.min(policy.maxSessionPositions(), model.manifest().contextLength());
     }
 
-    /** The models that {@code idOrName} can mean: none, one, or several of the same name. */
+    /** Returns the models that match {@code idOrName}: none, one, or several with the same name. */
     public List<ModelRecord> modelsNamed(String idOrName) {
         ModelRecord exact = models.get(idOrName);
         if (exact != null) {
             return List.of(exact);
         }
-        String name = ModelNames.bare(idOrName);
+        String name = ModelNames.stripLatestTag(idOrName);
         return models.values().stream().filter(m -> m.manifest().name().equals(name)).toList();
     }
 }

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.state;
 
-/** Reads the newest state applied on this coordinator. Safe for use by many threads. */
+/** Read access to the latest state applied on this coordinator. Thread-safe. */
 public interface PoolView {
-    /** The state as it is now; immutable. Another coordinator may already be ahead of it. */
+    /** Returns the current immutable state. Other coordinators may be ahead of it. */
     PoolState state();
 }

@@ -1,21 +1,21 @@
 package coop.sahkar.coordinator.state;
 
 /**
- * Why a command changed nothing.
+ * Why a command was rejected without effect.
  *
- * @param reason what a program may do about it
- * @param message one or two sentences for people: what, and what to do next
+ * @param reason the category, for programs
+ * @param message for users: what is wrong and what to do next
  */
 public record Refusal(Reason reason, String message) {
     /** Kinds of refusal. */
     public enum Reason {
-        /** The command contradicts itself or a limit; it will be refused again. */
+        /** The command is inconsistent or violates a limit; a retry will fail too. */
         INVALID,
-        /** What it speaks of does not exist. */
+        /** It refers to something that does not exist. */
         NOT_FOUND,
-        /** It was made from a state that is no longer current; make it again. */
+        /** It was based on an outdated state; rebuild it and retry. */
         STALE,
-        /** A bound of the pool is reached. */
+        /** A capacity limit of the pool has been reached. */
         FULL
     }
 }

@@ -1,10 +1,12 @@
 package coop.sahkar.coordinator.state;
 
-/** The others have removed this coordinator: starting it again will not help. */
+/**
+ * Thrown when this coordinator has been removed from the Raft group. Restarting it will not help.
+ */
 public final class RemovedException extends LogUnavailableException {
     private static final long serialVersionUID = 1;
 
-    public RemovedException(String sentence, Throwable cause) {
-        super(sentence, cause);
+    public RemovedException(String message, Throwable cause) {
+        super(message, cause);
     }
 }

@@ -2,40 +2,39 @@ package coop.sahkar.coordinator.state;
 
 import java.util.Optional;
 
-/** The log that all coordinators share: commands go in here and nowhere else. */
+/** The Raft log that all coordinators share; the only way to submit commands. */
 public interface ReplicatedLog extends PoolView {
     /**
-     * Has a command written and applied, on whichever coordinator leads. Waits for it, so never
-     * call it from an event loop. The command is applied at most once, however often it is sent on
-     * the way.
+     * Submits a command to the leader and waits until it is applied. Blocks, so never call it from
+     * an event loop. The command is applied at most once, even if it is resent.
      *
-     * @return why it was refused; empty when it was accepted and {@link #state()} shows it
-     * @throws LogUnavailableException if no majority could be reached in time; at once, when this
-     *     coordinator's own log has failed
+     * @return why it was refused; empty if it was accepted, in which case {@link #state()} reflects
+     *     it
+     * @throws LogUnavailableException if no quorum was reached in time, or immediately if the local
+     *     log has failed
      */
     Optional<Refusal> propose(Command command);
 
     /**
-     * A linearizable read: the state with everything in it that was acknowledged anywhere before
-     * the call. Waits for a majority, so never call it from an event loop. What {@link #state()}
-     * shows without it may be older.
+     * Performs a linearizable read: returns a state that includes everything acknowledged before
+     * the call, whereas {@link #state()} may be stale. Waits for a quorum, so never call it from an
+     * event loop.
      *
-     * @throws LogUnavailableException if no majority could be reached in time
+     * @throws LogUnavailableException if no quorum was reached in time
      */
     PoolState latest();
 
     /**
-     * For how many milliseconds {@link #state()} may have been outdated: the time since a majority
-     * last confirmed it.
+     * Returns how stale {@link #state()} may be: the milliseconds since a quorum last confirmed it.
      */
     long ageMillis();
 
-    /** Whether this coordinator leads now, as far as it knows. */
-    boolean leads();
+    /** True if this coordinator believes that it is the leader. */
+    boolean isLeader();
 
-    /** The leader's id as far as it is known here; empty during an election. */
+    /** Returns the leader's id as known locally; empty during an election. */
     String leaderId();
 
-    /** Has {@code listener} called after every change of the state; it must return at once. */
+    /** Adds a listener that is called after every state change. It must not block. */
     void onChange(Runnable listener);
 }

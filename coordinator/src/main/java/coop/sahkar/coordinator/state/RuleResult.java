@@ -2,9 +2,9 @@ package coop.sahkar.coordinator.state;
 
 import org.jspecify.annotations.Nullable;
 
-/** What a command did before it is written down as done. */
+/** The next state and any refusal, before the command is recorded for deduplication. */
 record RuleResult(PoolState state, @Nullable Refusal refusal) {
-    static RuleResult to(PoolState next) {
+    static RuleResult accept(PoolState next) {
         return new RuleResult(next, null);
     }
 

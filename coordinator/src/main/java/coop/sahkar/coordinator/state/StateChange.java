@@ -8,61 +8,61 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.function.Consumer;
 
-/** The same state with one part replaced. */
+/** Copies a {@link PoolState} with one component replaced. */
 final class StateChange {
     private StateChange() {}
 
-    static PoolState policy(PoolState s, Policy policy) {
-        return with(s, parts -> parts.policy = policy);
+    static PoolState withPolicy(PoolState s, Policy policy) {
+        return with(s, builder -> builder.policy = policy);
     }
 
-    static PoolState workers(PoolState s, SortedMap<String, WorkerRecord> workers) {
-        return with(s, parts -> parts.workers = workers);
+    static PoolState withWorkers(PoolState s, SortedMap<String, WorkerRecord> workers) {
+        return with(s, builder -> builder.workers = workers);
     }
 
-    static PoolState models(PoolState s, SortedMap<String, ModelRecord> models) {
-        return with(s, parts -> parts.models = models);
+    static PoolState withModels(PoolState s, SortedMap<String, ModelRecord> models) {
+        return with(s, builder -> builder.models = models);
     }
 
-    static PoolState placement(PoolState s, Placement placement) {
-        return with(s, parts -> parts.placement = placement);
+    static PoolState withPlacement(PoolState s, Placement placement) {
+        return with(s, builder -> builder.placement = placement);
     }
 
-    static PoolState ticketKeys(PoolState s, SortedMap<String, TicketKeyRecord> ticketKeys) {
-        return with(s, parts -> parts.ticketKeys = ticketKeys);
+    static PoolState withTicketKeys(PoolState s, SortedMap<String, TicketKeyRecord> ticketKeys) {
+        return with(s, builder -> builder.ticketKeys = ticketKeys);
     }
 
-    static PoolState accounts(PoolState s, AccountRegistry accounts) {
-        return with(s, parts -> parts.accounts = accounts);
+    static PoolState withAccounts(PoolState s, AccountRegistry accounts) {
+        return with(s, builder -> builder.accounts = accounts);
     }
 
-    static PoolState ledger(PoolState s, Ledger ledger) {
-        return with(s, parts -> parts.ledger = ledger);
+    static PoolState withLedger(PoolState s, Ledger ledger) {
+        return with(s, builder -> builder.ledger = ledger);
     }
 
-    static PoolState cluster(PoolState s, Cluster cluster) {
-        return with(s, parts -> parts.cluster = cluster);
+    static PoolState withCluster(PoolState s, Cluster cluster) {
+        return with(s, builder -> builder.cluster = cluster);
     }
 
-    static PoolState members(PoolState s, Membership members) {
-        return with(s, parts -> parts.members = members);
+    static PoolState withMembers(PoolState s, Membership members) {
+        return with(s, builder -> builder.members = members);
     }
 
-    static PoolState assembly(PoolState s, ProposalRegistry assembly) {
-        return with(s, parts -> parts.assembly = assembly);
+    static PoolState withAssembly(PoolState s, ProposalRegistry assembly) {
+        return with(s, builder -> builder.assembly = assembly);
     }
 
-    static PoolState recent(PoolState s, List<AppliedCommand> recent) {
-        return with(s, parts -> parts.recent = recent);
+    static PoolState withRecent(PoolState s, List<AppliedCommand> recent) {
+        return with(s, builder -> builder.recent = recent);
     }
 
     private static PoolState with(PoolState s, Consumer<Builder> change) {
-        Builder parts = new Builder(s);
-        change.accept(parts);
-        return parts.together();
+        Builder builder = new Builder(s);
+        change.accept(builder);
+        return builder.build();
     }
 
-    /** All parts of a state, to be changed and put together again. */
+    /** A mutable copy of a state's components. */
     private static final class Builder {
         private Policy policy;
         private SortedMap<String, WorkerRecord> workers;
@@ -90,7 +90,7 @@ final class StateChange {
             recent = s.recent();
         }
 
-        PoolState together() {
+        PoolState build() {
             return new PoolState(
                     policy,
                     workers,

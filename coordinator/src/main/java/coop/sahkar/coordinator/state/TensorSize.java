@@ -3,17 +3,17 @@ package coop.sahkar.coordinator.state;
 import java.util.List;
 
 /**
- * How many bytes a tensor of a ggml type takes. A coordinator needs no more of the types than this;
- * one it does not know is taken at its word and checked by the workers.
+ * Computes the byte size of a ggml tensor, which is all a coordinator needs to know about types.
+ * For an unknown type the declared size is trusted, and workers verify it.
  */
 final class TensorSize {
-    /** No such tensor can exist. */
+    /** The shape is invalid for the type. */
     static final long IMPOSSIBLE = -1;
 
     /** The type is newer than this table. */
     static final long UNKNOWN_TYPE = -2;
 
-    /** ggml's number of the type, elements of one block, bytes of one block. */
+    /** Each entry is the ggml type id, elements per quantization block, and bytes per block. */
     private static final int[][] TYPES = {
         {0, 1, 4}, {1, 1, 2}, {2, 32, 18}, {3, 32, 20}, {6, 32, 22}, {7, 32, 24},
         {8, 32, 34}, {9, 32, 36}, {10, 256, 84}, {11, 256, 110}, {12, 256, 144}, {13, 256, 176},
@@ -33,10 +33,10 @@ final class TensorSize {
             }
             elements *= length;
         }
-        for (int[] known : TYPES) {
-            if (known[0] == type) {
-                return shape.getFirst() % known[1] == 0
-                        ? elements / known[1] * known[2]
+        for (int[] entry : TYPES) {
+            if (entry[0] == type) {
+                return shape.getFirst() % entry[1] == 0
+                        ? elements / entry[1] * entry[2]
                         : IMPOSSIBLE;
             }
         }

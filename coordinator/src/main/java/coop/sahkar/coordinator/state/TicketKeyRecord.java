@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.state;
 
 /**
- * A public key that signs session tickets.
+ * A public key that verifies session tickets.
  *
- * @param keyId names it in tickets
- * @param publicKey Ed25519, X.509 SubjectPublicKeyInfo, DER
+ * @param keyId identifies the key in tickets
+ * @param publicKey Ed25519, as DER-encoded X.509 SubjectPublicKeyInfo
  */
 public record TicketKeyRecord(String keyId, Encoded publicKey) {}

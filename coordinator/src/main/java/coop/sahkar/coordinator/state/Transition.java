@@ -38,24 +38,23 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * The one door into the replicated state, the same when a command is new and when it is replayed
- * from the log. A pure function: no clock, no random source, no I/O. A command is accepted whole or
- * refused whole, and a refusal is a value: an exception here would stop the coordinator.
+ * The single entry point for changing the replicated state, for both new and replayed commands. A
+ * pure function: no clock, randomness or I/O. A command is accepted or refused atomically, and a
+ * refusal is a value, because an exception here would stop the coordinator.
  */
 public final class Transition {
-    /** Workers the pool knows: 10,000 that are present, and room for those who come and go. */
+    /** Allows 10,000 online workers plus headroom for churn. */
     public static final int MAX_WORKERS = 12_000;
 
-    /** Models the pool holds. */
     public static final int MAX_MODELS = 1000;
 
-    /** Sources of one model. */
+    /** The maximum number of sources per model. */
     public static final int MAX_SOURCES = 64;
 
-    /** Keys that sign tickets; each coordinator has one. */
+    /** Each coordinator has one ticket signing key. */
     public static final int MAX_TICKET_KEYS = 64;
 
-    /** Commands remembered so that a repeated one is not applied again. */
+    /** The number of applied commands remembered for deduplication. */
     public static final int MAX_RECENT = 1024;
 
     private static final int MAX_KEY_BYTES = 1024;
@@ -65,33 +64,35 @@ public final class Transition {
     /** Applies one command. */
     public static Outcome apply(PoolState state, LoggedCommand logged) {
         if (logged.command() instanceof Barrier) {
-            return new Outcome(state, null); // not remembered: that would crowd out others
+            return new Outcome(
+                    state, null); // Not recorded, since barriers would evict real commands.
         }
         for (AppliedCommand earlier : state.recent()) {
             if (earlier.id().equals(logged.id())) {
                 return new Outcome(state, earlier.refusal());
             }
         }
-        RuleResult step = step(state, logged.command(), logged.index());
-        PoolState next = remember(step.state(), new AppliedCommand(logged.id(), step.refusal()));
-        return new Outcome(next, step.refusal());
+        RuleResult result = dispatch(state, logged.command(), logged.index());
+        PoolState next =
+                recordApplied(result.state(), new AppliedCommand(logged.id(), result.refusal()));
+        return new Outcome(next, result.refusal());
     }
 
-    private static RuleResult step(PoolState state, Command command, long index) {
+    private static RuleResult dispatch(PoolState state, Command command, long index) {
         return switch (command) {
             case RegisterWorker register -> registerWorker(state, register.worker());
             case ForgetWorker forget -> forgetWorker(state, forget.workerId());
             case PublishModel publish -> publishModel(state, publish);
             case WithdrawModel withdraw -> withdrawModel(state, withdraw.modelId());
-            case ScheduleWithdrawal notice -> WithdrawalRules.give(state, notice);
+            case ScheduleWithdrawal notice -> WithdrawalRules.schedule(state, notice);
             case SetDraftModel set -> DraftModelRules.set(state, set);
             case AdoptPlacement adopt -> adoptPlacement(state, adopt.placement());
             case AddTicketKey add -> addTicketKey(state, add.key());
             case SetPolicy set ->
                     PolicyRules.unlessMembersDecide(
-                            state, RuleResult.to(StateChange.policy(state, set.policy())));
+                            state, RuleResult.accept(StateChange.withPolicy(state, set.policy())));
             case ChangePolicy change -> PolicyRules.change(state, change);
-            case Barrier _ -> RuleResult.to(state);
+            case Barrier _ -> RuleResult.accept(state);
             case IssueToken issue -> MembershipRules.issue(state, issue);
             case EnrolNode enrol -> MembershipRules.enrol(state, enrol);
             case RevokeNode revoke -> MembershipRules.revoke(state, revoke);
@@ -103,8 +104,9 @@ public final class Transition {
             case PutAccount put -> AccountRules.putAccount(state, put.account());
             case ChangeAccount change -> AccountRules.changeAccount(state, change);
             case AddKey add -> AccountRules.addKey(state, add.key());
-            case RevokeKey end -> AccountRules.revokeKey(state, end.keyId(), end.atMillis());
-            case RecordDayUsage note -> AccountRules.noteDayUsage(state, note.usage());
+            case RevokeKey revokeKey ->
+                    AccountRules.revokeKey(state, revokeKey.keyId(), revokeKey.atMillis());
+            case RecordDayUsage usage -> AccountRules.recordDayUsage(state, usage.usage());
             case SetAccess set ->
                     PolicyRules.unlessMembersDecide(
                             state, AccountRules.setAccess(state, set.access()));
@@ -126,7 +128,7 @@ public final class Transition {
         }
         SortedMap<String, WorkerRecord> workers = new TreeMap<>(state.workers());
         workers.put(worker.id(), worker);
-        return RuleResult.to(StateChange.workers(state, workers));
+        return RuleResult.accept(StateChange.withWorkers(state, workers));
     }
 
     private static RuleResult forgetWorker(PoolState state, String workerId) {
@@ -141,15 +143,15 @@ public final class Transition {
         }
         SortedMap<String, WorkerRecord> workers = new TreeMap<>(state.workers());
         workers.remove(workerId);
-        return RuleResult.to(StateChange.workers(state, workers));
+        return RuleResult.accept(StateChange.withWorkers(state, workers));
     }
 
     private static RuleResult publishModel(PoolState state, PublishModel publish) {
-        Optional<String> wrong =
-                ManifestRules.problem(publish.manifest(), state.cluster().level())
-                        .or(() -> wrongTerms(publish));
-        if (wrong.isPresent()) {
-            return RuleResult.refuse(state, Reason.INVALID, wrong.get());
+        Optional<String> error =
+                ManifestRules.validate(publish.manifest(), state.cluster().level())
+                        .or(() -> validatePublishOptions(publish));
+        if (error.isPresent()) {
+            return RuleResult.refuse(state, Reason.INVALID, error.get());
         }
         String id = publish.manifest().id();
         ModelRecord known = state.models().get(id);
@@ -167,7 +169,7 @@ public final class Transition {
         }
         ModelRecord record =
                 known != null
-                        ? known.with(publish.sources(), publish.minStages())
+                        ? known.republished(publish.sources(), publish.minStages())
                         : new ModelRecord(
                                 publish.manifest(),
                                 publish.sources(),
@@ -175,10 +177,10 @@ public final class Transition {
                                 publish.atMillis());
         SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
         models.put(id, record);
-        return RuleResult.to(StateChange.models(state, models));
+        return RuleResult.accept(StateChange.withModels(state, models));
     }
 
-    private static Optional<String> wrongTerms(PublishModel publish) {
+    private static Optional<String> validatePublishOptions(PublishModel publish) {
         if (publish.minStages() < 0 || publish.minStages() > Limits.MAX_STAGES) {
             return Optional.of(
                     "min_stages is %s but must lie between 0 and %s"
@@ -192,10 +194,10 @@ public final class Transition {
         for (String source : publish.sources()) {
             if (source.length() > Limits.MAX_ENDPOINT
                     || !source.matches("(https?|sahkar)://[^\\s/]+.*")) {
-                String shown = source.substring(0, Math.min(80, source.length()));
+                String truncated = source.substring(0, Math.min(80, source.length()));
                 return Optional.of(
                         "the source \"%s\" is not an http, https or sahkar address"
-                                .formatted(shown));
+                                .formatted(truncated));
             }
         }
         return Optional.empty();
@@ -208,7 +210,8 @@ public final class Transition {
         }
         SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
         models.remove(modelId);
-        return RuleResult.to(StateChange.models(state, DraftModelRules.without(modelId, models)));
+        return RuleResult.accept(
+                StateChange.withModels(state, DraftModelRules.clearDraftModel(modelId, models)));
     }
 
     private static RuleResult adoptPlacement(PoolState state, Placement placement) {
@@ -224,11 +227,11 @@ public final class Transition {
                                     placement.parent(),
                                     current.generation()));
         }
-        Optional<Refusal> wrong = PlacementRules.problem(state, placement);
-        if (wrong.isPresent()) {
-            return new RuleResult(state, wrong.get());
+        Optional<Refusal> error = PlacementRules.validate(state, placement);
+        if (error.isPresent()) {
+            return new RuleResult(state, error.get());
         }
-        return RuleResult.to(StateChange.placement(state, placement));
+        return RuleResult.accept(StateChange.withPlacement(state, placement));
     }
 
     private static RuleResult addTicketKey(PoolState state, TicketKeyRecord key) {
@@ -250,13 +253,13 @@ public final class Transition {
             return RuleResult.refuse(
                     state, Reason.FULL, "the pool has %s ticket keys".formatted(MAX_TICKET_KEYS));
         }
-        return RuleResult.to(StateChange.ticketKeys(state, keys));
+        return RuleResult.accept(StateChange.withTicketKeys(state, keys));
     }
 
-    private static PoolState remember(PoolState state, AppliedCommand applied) {
+    private static PoolState recordApplied(PoolState state, AppliedCommand applied) {
         List<AppliedCommand> recent = new ArrayList<>(state.recent());
         recent.add(applied);
-        int surplus = Math.max(0, recent.size() - MAX_RECENT);
-        return StateChange.recent(state, recent.subList(surplus, recent.size()));
+        int excess = Math.max(0, recent.size() - MAX_RECENT);
+        return StateChange.withRecent(state, recent.subList(excess, recent.size()));
     }
 }

@@ -17,12 +17,12 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeSet;
 
-/** How members decide: a part of {@link Transition}, and as pure. */
+/** State transitions for proposals and votes; a pure part of {@link Transition}. */
 public final class VoteRules {
-    /** Characters of what is said for a proposal, at most. */
-    public static final int MAX_WHY = 500;
+    /** The maximum length of a proposal's rationale. */
+    public static final int MAX_REASON_CHARS = 500;
 
-    /** Settings that one proposal changes, at most. */
+    /** The maximum number of settings per proposal. */
     public static final int MAX_CHANGES = 32;
 
     private static final int MAX_ID = 32;
@@ -31,60 +31,61 @@ public final class VoteRules {
     private VoteRules() {}
 
     /**
-     * Who has a vote: people, not programs, that can show a key.
+     * Returns the ids of the accounts that may vote: those with a valid API key that is not a
+     * service key.
      *
-     * @param beforeMillis and were members before this Unix time
+     * @param beforeMillis only accounts created before this Unix time count
      */
-    public static SortedSet<String> members(PoolState state, long beforeMillis) {
+    public static SortedSet<String> eligibleVoters(PoolState state, long beforeMillis) {
         SortedMap<String, Account> accounts = state.accounts().accounts();
-        SortedSet<String> members = new TreeSet<>();
+        SortedSet<String> eligibleVoters = new TreeSet<>();
         for (ApiKey key : state.accounts().keys().values()) {
             Account account = accounts.get(key.accountId());
-            if (key.good()
+            if (key.isActive()
                     && account != null
                     && account.createdAtMillis() < beforeMillis
                     && key.roleFor(account) != Role.SERVICE) {
-                members.add(account.id());
+                eligibleVoters.add(account.id());
             }
         }
-        return members;
+        return eligibleVoters;
     }
 
     static RuleResult open(PoolState state, Proposal proposal) {
         ProposalRegistry assembly = state.assembly();
-        List<Proposal> open = assembly.open();
-        if (!members(state, Long.MAX_VALUE).contains(proposal.author())) {
+        List<Proposal> open = assembly.openProposals();
+        if (!eligibleVoters(state, Long.MAX_VALUE).contains(proposal.author())) {
             return RuleResult.refuse(state, Reason.INVALID, "only members propose something");
         }
-        if (malformed(proposal) || assembly.proposals().containsKey(proposal.id())) {
+        if (isMalformed(proposal) || assembly.proposals().containsKey(proposal.id())) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "a proposal changes 1 to %s settings and says why in a line of at most %s characters"
-                            .formatted(MAX_CHANGES, MAX_WHY));
+                            .formatted(MAX_CHANGES, MAX_REASON_CHARS));
         }
-        long ofAuthor = open.stream().filter(p -> p.author().equals(proposal.author())).count();
-        if (open.size() >= ProposalRegistry.MOST_OPEN
-                || ofAuthor >= ProposalRegistry.MOST_OPEN_OF_ONE) {
+        long openByAuthor = open.stream().filter(p -> p.author().equals(proposal.author())).count();
+        if (open.size() >= ProposalRegistry.MAX_OPEN
+                || openByAuthor >= ProposalRegistry.MAX_OPEN_PER_AUTHOR) {
             return RuleResult.refuse(
                     state,
                     Reason.FULL,
                     "%s proposals are open, %s of them by the same member: wait until some are decided"
-                            .formatted(open.size(), ofAuthor));
+                            .formatted(open.size(), openByAuthor));
         }
-        RuleResult would = PolicyRules.with(state, settings(proposal));
-        return would.refusal() != null
-                ? new RuleResult(state, would.refusal())
-                : RuleResult.to(StateChange.assembly(state, assembly.with(proposal)));
+        RuleResult dryRun = PolicyRules.apply(state, settings(proposal));
+        return dryRun.refusal() != null
+                ? new RuleResult(state, dryRun.refusal())
+                : RuleResult.accept(StateChange.withAssembly(state, assembly.with(proposal)));
     }
 
-    private static boolean malformed(Proposal proposal) {
+    private static boolean isMalformed(Proposal proposal) {
         return proposal.id().isEmpty()
                 || proposal.id().length() > MAX_ID
-                || proposal.why().isBlank()
-                || proposal.why().length() > MAX_WHY
-                || !proposal.why().matches("\\P{Cntrl}*")
-                || !proposal.open()
+                || proposal.reason().isBlank()
+                || proposal.reason().length() > MAX_REASON_CHARS
+                || !proposal.reason().matches("\\P{Cntrl}*")
+                || !proposal.isOpen()
                 || !proposal.votes().isEmpty()
                 || proposal.changes().isEmpty()
                 || proposal.changes().size() > MAX_CHANGES
@@ -95,61 +96,61 @@ public final class VoteRules {
     static RuleResult vote(PoolState state, CastVote vote) {
         Proposal proposal = state.assembly().proposals().get(vote.proposalId());
         if (proposal == null) {
-            return noSuch(state, vote.proposalId());
+            return unknownProposal(state, vote.proposalId());
         }
-        if (!proposal.open() || vote.atMillis() >= proposal.closesAtMillis()) {
+        if (!proposal.isOpen() || vote.atMillis() >= proposal.closesAtMillis()) {
             return RuleResult.refuse(
                     state, Reason.STALE, "the vote on %s is over".formatted(proposal.id()));
         }
-        if (!members(state, proposal.openedAtMillis()).contains(vote.accountId())) {
+        if (!eligibleVoters(state, proposal.openedAtMillis()).contains(vote.accountId())) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "on %s vote those who were members when it was made".formatted(proposal.id()));
         }
-        return with(state, proposal.voted(vote.accountId(), vote.inFavour()));
+        return with(state, proposal.withVote(vote.accountId(), vote.inFavour()));
     }
 
     static RuleResult close(PoolState state, CloseProposal close, long index) {
         Proposal proposal = state.assembly().proposals().get(close.proposalId());
         if (proposal == null) {
-            return noSuch(state, close.proposalId());
+            return unknownProposal(state, close.proposalId());
         }
         Optional<Result> result = result(state, proposal, close.atMillis());
         if (result.isEmpty()) {
             return RuleResult.refuse(
                     state, Reason.STALE, "the vote on %s is not over".formatted(proposal.id()));
         }
-        Result counted = result.get().inEntry(index);
-        if (counted.outcome() == Outcome.ADOPTED) {
-            RuleResult changed = PolicyRules.with(state, settings(proposal));
+        Result tally = result.get().withLogIndex(index);
+        if (tally.outcome() == Outcome.ADOPTED) {
+            RuleResult changed = PolicyRules.apply(state, settings(proposal));
             if (changed.refusal() == null) {
-                return with(changed.state(), proposal.decided(counted));
+                return with(changed.state(), proposal.withResult(tally));
             }
-            counted =
+            tally =
                     new Result(
                             Outcome.IMPOSSIBLE,
-                            counted.yes(),
-                            counted.no(),
-                            counted.members(),
-                            counted.atMillis(),
+                            tally.yes(),
+                            tally.no(),
+                            tally.members(),
+                            tally.atMillis(),
                             index);
         }
-        return with(state, proposal.decided(counted));
+        return with(state, proposal.withResult(tally));
     }
 
-    /** What the votes on an open proposal come to, if they are final. */
+    /** Returns the result of an open proposal if it is final. */
     public static Optional<Result> result(PoolState state, Proposal proposal, long nowMillis) {
-        return proposal.open()
-                ? proposal.tally(members(state, proposal.openedAtMillis()), nowMillis)
+        return proposal.isOpen()
+                ? proposal.tally(eligibleVoters(state, proposal.openedAtMillis()), nowMillis)
                 : Optional.empty();
     }
 
     private static RuleResult with(PoolState state, Proposal proposal) {
-        return RuleResult.to(StateChange.assembly(state, state.assembly().with(proposal)));
+        return RuleResult.accept(StateChange.withAssembly(state, state.assembly().with(proposal)));
     }
 
-    private static RuleResult noSuch(PoolState state, String id) {
+    private static RuleResult unknownProposal(PoolState state, String id) {
         return RuleResult.refuse(
                 state,
                 Reason.NOT_FOUND,

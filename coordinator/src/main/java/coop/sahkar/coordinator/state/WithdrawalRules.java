@@ -6,13 +6,13 @@ import coop.sahkar.proto.SpokenTime;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** When a model may go: no sooner than its users were promised. Pure. */
+/** Schedules a model's withdrawal, enforcing the policy's notice period. Pure. */
 final class WithdrawalRules {
-    private static final int SECOND = 1_000;
+    private static final int MILLIS_PER_SECOND = 1_000;
 
     private WithdrawalRules() {}
 
-    static RuleResult give(PoolState state, ScheduleWithdrawal notice) {
+    static RuleResult schedule(PoolState state, ScheduleWithdrawal notice) {
         ModelRecord model = state.models().get(notice.modelId());
         if (model == null) {
             return RuleResult.refuse(
@@ -20,19 +20,20 @@ final class WithdrawalRules {
                     Reason.NOT_FOUND,
                     "no model %s is published".formatted(notice.modelId()));
         }
-        int promised = state.policy().withdrawalNoticeSeconds();
-        long given = notice.goneAtMillis() - notice.atMillis();
-        if (notice.goneAtMillis() != 0 && given < (long) promised * SECOND) {
+        int requiredSeconds = state.policy().withdrawalNoticeSeconds();
+        long noticeMillis = notice.withdrawnAtMillis() - notice.atMillis();
+        if (notice.withdrawnAtMillis() != 0
+                && noticeMillis < (long) requiredSeconds * MILLIS_PER_SECOND) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "users are promised %s of notice before a model goes, and this is %s; the policy's pool.withdrawal_notice_seconds says so"
                             .formatted(
-                                    SpokenTime.of((long) promised * SECOND),
-                                    SpokenTime.of(Math.max(0, given))));
+                                    SpokenTime.of((long) requiredSeconds * MILLIS_PER_SECOND),
+                                    SpokenTime.of(Math.max(0, noticeMillis))));
         }
         SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
-        models.put(model.id(), model.goneAt(notice.goneAtMillis()));
-        return RuleResult.to(StateChange.models(state, models));
+        models.put(model.id(), model.withWithdrawalAt(notice.withdrawnAtMillis()));
+        return RuleResult.accept(StateChange.withModels(state, models));
     }
 }

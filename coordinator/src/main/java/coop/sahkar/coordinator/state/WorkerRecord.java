@@ -5,17 +5,17 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 
 /**
- * A worker as it introduced itself.
+ * A worker's registration.
  *
- * @param id chosen at its first start, kept in its data directory
- * @param endpoint where other workers reach it, {@code host:port}
- * @param software version of its software
- * @param library the llama.cpp it runs
- * @param memoryBytes memory its donor lends for weights and KV
- * @param decodeBytesPerSecond weight bytes it passes per second when it decodes one token at a time
- * @param threads threads it computes with
- * @param registeredAtMillis Unix time of this registration
- * @param owner the account of the ledger it earns for, as it says itself; empty: one of its own
+ * @param id chosen at its first start and stored in its data directory
+ * @param endpoint its {@code host:port} for other workers
+ * @param software its Sahkar version
+ * @param library its llama.cpp version
+ * @param memoryBytes the memory it contributes for weights and KV cache
+ * @param decodeBytesPerSecond its single-token decode throughput, in weight bytes
+ * @param threads its compute threads
+ * @param registeredAtMillis the Unix time of this registration
+ * @param owner the self-declared ledger account that it earns for; empty for an account of its own
  */
 public record WorkerRecord(
         String id,
@@ -28,26 +28,26 @@ public record WorkerRecord(
         long registeredAtMillis,
         String owner) {
 
-    private static final int MAX_WORDS = 256;
+    private static final int MAX_TEXT_CHARS = 256;
 
     /**
-     * Checks the numbers and lengths.
+     * Validates ranges and lengths.
      *
-     * @throws IllegalArgumentException in a sentence that names what is wrong
+     * @throws IllegalArgumentException naming the invalid field
      */
     public WorkerRecord {
         require(id.matches("[A-Za-z0-9._-]{1," + Limits.MAX_WORKER_ID + "}"), "worker_id", id);
         require(endpoint.matches("\\S+:[0-9]{1,5}"), "endpoint", endpoint);
         require(endpoint.length() <= Limits.MAX_ENDPOINT, "endpoint", "too long");
-        require(software.length() <= MAX_WORDS, "software", "too long");
-        require(library.length() <= MAX_WORDS, "library", "too long");
+        require(software.length() <= MAX_TEXT_CHARS, "software", "too long");
+        require(library.length() <= MAX_TEXT_CHARS, "library", "too long");
         require(memoryBytes >= 0, "memory_bytes", memoryBytes);
         require(decodeBytesPerSecond >= 0, "decode_bytes_per_second", decodeBytesPerSecond);
-        require(AccountName.validOwner(owner), "owner", owner);
+        require(AccountName.isValidOwner(owner), "owner", owner);
         require(threads >= 1 && threads <= 4096, "threads", threads);
     }
 
-    /** A worker that names no owner. */
+    /** Creates a worker without an owner. */
     public WorkerRecord(
             String id,
             String endpoint,
@@ -69,17 +69,17 @@ public record WorkerRecord(
                 "");
     }
 
-    /** What its library can load. */
+    /** Returns its llama.cpp release, which determines the models it can load. */
     public LlamaRelease release() {
         return LlamaRelease.named(library);
     }
 
-    /** Whether the worker says the same of itself, whenever it was registered. */
+    /** True if both records are equal apart from the registration time. */
     public boolean sameAs(WorkerRecord other) {
-        return registeredAt(0).equals(other.registeredAt(0));
+        return withRegisteredAt(0).equals(other.withRegisteredAt(0));
     }
 
-    private WorkerRecord registeredAt(long millis) {
+    private WorkerRecord withRegisteredAt(long millis) {
         return new WorkerRecord(
                 id,
                 endpoint,
@@ -92,12 +92,12 @@ public record WorkerRecord(
                 owner);
     }
 
-    private static void require(boolean holds, String field, Object value) {
-        if (!holds) {
-            String shown = value.toString();
+    private static void require(boolean condition, String field, Object value) {
+        if (!condition) {
+            String text = value.toString();
             throw new IllegalArgumentException(
                     "a worker's %s cannot be \"%s\""
-                            .formatted(field, shown.substring(0, Math.min(80, shown.length()))));
+                            .formatted(field, text.substring(0, Math.min(80, text.length()))));
         }
     }
 }

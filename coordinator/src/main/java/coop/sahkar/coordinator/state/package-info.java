@@ -1,4 +1,4 @@
-/** The replicated state of the pool and the one function that changes it. Pure. */
+/** The pool's replicated state, as immutable values. Only the transition function changes it. */
 @NullMarked
 package coop.sahkar.coordinator.state;
 

@@ -8,28 +8,30 @@ import java.security.PublicKey;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Says from the replicated state who pays and whose turn weighs how much, and hands on what was
- * used. Weights come from the ledger as this coordinator knows it: another may be ahead of it by
- * one batch, which moves a turn and nothing else.
+ * Resolves payers and scheduling weights from the replicated state, and forwards usage to a sink.
+ * Weights come from the local copy of the ledger. Another coordinator may be one batch ahead, which
+ * affects only queue order.
  */
 public final class LedgerUsageService implements UsageService {
     private final PoolView pool;
-    private final UsageSink book;
+    private final UsageSink sink;
 
     /**
-     * @param book adds up what is used
+     * Creates the service.
+     *
+     * @param sink accumulates the usage
      */
-    public LedgerUsageService(PoolView pool, UsageSink book) {
+    public LedgerUsageService(PoolView pool, UsageSink sink) {
         this.pool = pool;
-        this.book = book;
+        this.sink = sink;
     }
 
     @Override
-    public void record(UsageEvent use) {
-        book.record(use);
+    public void record(UsageEvent usage) {
+        sink.record(usage);
     }
 
-    /** The commons pays for those who have no account. */
+    /** Callers without an account are charged to the commons, the pool's shared account. */
     @Override
     public String payer(String account) {
         Account known = pool.state().accounts().accounts().get(account);
@@ -37,7 +39,7 @@ public final class LedgerUsageService implements UsageService {
     }
 
     @Override
-    public int turnWeight(String account) {
+    public int schedulingWeight(String account) {
         PoolState state = pool.state();
         return state.ledger().weight(payer(account), state.policy().ledger());
     }

@@ -9,48 +9,53 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The sums of one batch while they grow. Balanced after every use. Owned by {@link UsageBuffer}.
+ * Accumulates the sums of one batch. Charges and credits balance after every event. Owned by {@link
+ * UsageBuffer}.
  */
 final class UsageBatchBuilder {
     private final SortedMap<String, Work> payers = new TreeMap<>();
     private final SortedMap<String, Work> workers = new TreeMap<>();
     private Work unproven = Work.NONE;
 
-    /** Whether a use can be added without breaking a bound of batches. */
-    boolean takes(UsageEvent use) {
-        int more = 1 + use.stages().size();
-        Work most = Work.of(use.promptTokens(), use.answerTokens(), use.blockCount());
-        boolean inRange = fits(payers.get(use.account()), most) && fits(unproven, most);
-        for (RouteStage stage : use.stages()) {
-            inRange &= fits(workers.get(stage.workerId()), most);
+    /** True if the event can be added without exceeding a batch limit. */
+    boolean canAdd(UsageEvent usage) {
+        int newEntries = 1 + usage.stages().size();
+        Work maxWork = Work.of(usage.promptTokens(), usage.completionTokens(), usage.blockCount());
+        boolean inRange = fits(payers.get(usage.account()), maxWork) && fits(unproven, maxWork);
+        for (RouteStage stage : usage.stages()) {
+            inRange &= fits(workers.get(stage.workerId()), maxWork);
         }
-        return inRange && payers.size() + workers.size() + more <= UsageBatch.MAX_ENTRIES;
+        return inRange && payers.size() + workers.size() + newEntries <= UsageBatch.MAX_ENTRIES;
     }
 
-    private static boolean fits(@Nullable Work sum, Work more) {
+    private static boolean fits(@Nullable Work sum, Work increment) {
         return sum == null
-                || (sum.promptTokenBlocks() <= Work.MAX_TOKEN_BLOCKS - more.promptTokenBlocks()
-                        && sum.answerTokenBlocks()
-                                <= Work.MAX_TOKEN_BLOCKS - more.answerTokenBlocks());
+                || (sum.promptTokenBlocks() <= Work.MAX_TOKEN_BLOCKS - increment.promptTokenBlocks()
+                        && sum.completionTokenBlocks()
+                                <= Work.MAX_TOKEN_BLOCKS - increment.completionTokenBlocks());
     }
 
-    void add(UsageEvent use) {
-        add(payers, use.account(), use, use.blockCount());
-        for (RouteStage stage : use.stages()) {
-            add(workers, stage.workerId(), use, stage.span().length());
+    void add(UsageEvent usage) {
+        add(payers, usage.account(), usage, usage.blockCount());
+        for (RouteStage stage : usage.stages()) {
+            add(workers, stage.workerId(), usage, stage.span().length());
         }
-        if (use.stages().isEmpty()) {
+        if (usage.stages().isEmpty()) {
             unproven =
                     unproven.plus(
-                            Work.of(use.promptTokens(), use.answerTokens(), use.blockCount()));
+                            Work.of(
+                                    usage.promptTokens(),
+                                    usage.completionTokens(),
+                                    usage.blockCount()));
         }
     }
 
-    private static void add(Map<String, Work> sums, String name, UsageEvent use, int blocks) {
-        sums.merge(name, Work.of(use.promptTokens(), use.answerTokens(), blocks), Work::plus);
+    private static void add(Map<String, Work> sums, String name, UsageEvent usage, int blocks) {
+        sums.merge(
+                name, Work.of(usage.promptTokens(), usage.completionTokens(), blocks), Work::plus);
     }
 
-    UsageBatch batch(String coordinator, long run, long sequence, long atMillis) {
+    UsageBatch build(String coordinator, long run, long sequence, long atMillis) {
         return new UsageBatch(coordinator, run, sequence, atMillis, payers, workers, unproven);
     }
 }

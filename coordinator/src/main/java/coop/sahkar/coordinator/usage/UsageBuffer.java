@@ -7,26 +7,26 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What this coordinator has counted and the ledger does not know yet. One batch at a time is on its
- * way; while it is not known what became of it, it is sent again under the same number, and what is
- * counted meanwhile goes into the next. No clock and no I/O; thread-safe.
+ * Buffers the usage that this coordinator has counted but not yet posted to the ledger. One batch
+ * is in flight at a time. While its outcome is unknown it is resent with the same sequence number,
+ * and new usage goes into the next batch. No clock or I/O; thread-safe.
  */
 public final class UsageBuffer implements UsageSink {
-    /**
-     * Sheets that wait while the log cannot be written; each has room for thousands of accounts.
-     */
-    static final int MAX_SHEETS = 16;
+    /** Batches that may queue up while the log is unavailable; each holds thousands of accounts. */
+    static final int MAX_PENDING_BATCHES = 16;
 
     private final String coordinator;
     private final long run;
-    private final Deque<UsageBatchBuilder> sheets = new ArrayDeque<>();
-    private @Nullable UsageBatch underway;
-    private long numbered;
-    private long usesLost;
+    private final Deque<UsageBatchBuilder> pending = new ArrayDeque<>();
+    private @Nullable UsageBatch inFlight;
+    private long sequence;
+    private long droppedEvents;
 
     /**
+     * Creates an empty buffer.
+     *
      * @param coordinator this coordinator's id
-     * @param run a random number, another one at each start
+     * @param run a random number that differs at each start
      */
     public UsageBuffer(String coordinator, long run) {
         this.coordinator = coordinator;
@@ -34,55 +34,58 @@ public final class UsageBuffer implements UsageSink {
     }
 
     @Override
-    public synchronized void record(UsageEvent use) {
-        UsageBatchBuilder sheet = sheets.peekLast();
-        if (sheet == null || !sheet.takes(use)) {
-            if (sheets.size() >= MAX_SHEETS) {
-                usesLost++;
+    public synchronized void record(UsageEvent usage) {
+        UsageBatchBuilder builder = pending.peekLast();
+        if (builder == null || !builder.canAdd(usage)) {
+            if (pending.size() >= MAX_PENDING_BATCHES) {
+                droppedEvents++;
                 return;
             }
-            sheet = new UsageBatchBuilder();
-            sheets.addLast(sheet);
+            builder = new UsageBatchBuilder();
+            pending.addLast(builder);
         }
-        sheet.add(use);
+        builder.add(usage);
     }
 
     /**
-     * The batch to send now: the one under way, or a new one; empty when nothing is to be told.
+     * Returns the batch in flight, or starts a new one; empty if there is nothing to post.
      *
-     * @param lastSequence the number of this coordinator's last batch in the ledger, as known here
+     * @param lastSequence this coordinator's last sequence number in the local copy of the ledger
      * @param nowMillis Unix time
      */
-    public synchronized Optional<UsageBatch> next(long lastSequence, long nowMillis) {
-        if (underway == null && !sheets.isEmpty()) {
-            // What is known of the log here may be old: a number is never given to two batches.
-            numbered = Math.max(lastSequence, numbered) + 1;
-            underway = sheets.removeFirst().batch(coordinator, run, numbered, nowMillis);
+    public synchronized Optional<UsageBatch> nextBatch(long lastSequence, long nowMillis) {
+        if (inFlight == null && !pending.isEmpty()) {
+            // The local state may be stale; never give two batches the same number.
+            sequence = Math.max(lastSequence, sequence) + 1;
+            inFlight = pending.removeFirst().build(coordinator, run, sequence, nowMillis);
         }
-        return Optional.ofNullable(underway);
+        return Optional.ofNullable(inFlight);
     }
 
-    /** The batch under way was posted, or never will be: the next may go. */
-    public synchronized void done() {
-        underway = null;
+    /** Marks the batch in flight as posted or permanently refused, so that the next can be sent. */
+    public synchronized void onBatchDone() {
+        inFlight = null;
     }
 
     /**
-     * The number of the batch under way was taken, by what an earlier start had left on its way. It
-     * was not counted, and goes on under another.
+     * Renumbers the batch in flight, which was not posted because a batch from an earlier run took
+     * its sequence number.
      *
-     * @param lastSequence the number of this coordinator's last batch in the ledger, as known here
+     * @param lastSequence this coordinator's last sequence number in the local copy of the ledger
      */
-    public synchronized void outOfTurn(long lastSequence) {
-        UsageBatch batch = underway;
+    public synchronized void onSequenceConflict(long lastSequence) {
+        UsageBatch batch = inFlight;
         if (batch != null) {
-            numbered = Math.max(lastSequence, numbered) + 1;
-            underway = batch.numbered(numbered);
+            sequence = Math.max(lastSequence, sequence) + 1;
+            inFlight = batch.withSequence(sequence);
         }
     }
 
-    /** Uses that found no room, since the log could not be written for very long. */
-    public synchronized long usesLost() {
-        return usesLost;
+    /**
+     * Returns the number of usage events dropped because the buffer filled up during a long log
+     * outage.
+     */
+    public synchronized long droppedEvents() {
+        return droppedEvents;
     }
 }

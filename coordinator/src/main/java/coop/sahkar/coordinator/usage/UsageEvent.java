@@ -4,15 +4,15 @@ import coop.sahkar.proto.RouteStage;
 import java.util.List;
 
 /**
- * Tokens that were delivered along one route.
+ * Tokens delivered over one route.
  *
- * @param account the payer's account of the ledger
+ * @param account the payer's ledger account
  * @param modelId {@code name@digest}
- * @param blockCount blocks that each token went through
- * @param epoch number of the route in its session
- * @param stages who did the work; none where no coordinator's signature says who
- * @param promptTokens tokens of the prompt, as the coordinator reckons them
- * @param answerTokens tokens of the answer that passed through the coordinator
+ * @param blockCount the layers that each token passed through
+ * @param epoch the route's epoch in its session
+ * @param stages the workers to credit; empty if the route has no valid coordinator signature
+ * @param promptTokens prompt tokens as the coordinator counts them
+ * @param completionTokens completion tokens that passed through the coordinator
  */
 public record UsageEvent(
         String account,
@@ -21,7 +21,7 @@ public record UsageEvent(
         int epoch,
         List<RouteStage> stages,
         long promptTokens,
-        long answerTokens) {
+        long completionTokens) {
     public UsageEvent {
         stages = List.copyOf(stages);
     }

@@ -14,72 +14,78 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings what was counted to the log: every so often, and a last time at the end. One thread owns
- * it. What the log does not take stays in the book and goes with the next round.
+ * Posts buffered usage to the replicated log, periodically and once more at shutdown. Confined to
+ * one thread. Usage that cannot be posted stays in the buffer for the next round.
  */
 public final class UsageLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(UsageLoop.class);
-    private static final int LOOK_MILLIS = 100;
-    private static final int END_SECONDS = 10;
+    private static final int TICK_MILLIS = 100;
+    private static final int CLOSE_TIMEOUT_SECONDS = 10;
 
-    /** Batches of one round; there is more than one only after the log was away. */
-    private static final int MAX_BATCHES = UsageBuffer.MAX_SHEETS + 1;
+    /** The limit per round; there is more than one batch only after a log outage. */
+    private static final int MAX_BATCHES = UsageBuffer.MAX_PENDING_BATCHES + 1;
 
     private final String coordinator;
     private final ReplicatedLog log;
-    private final UsageBuffer book;
+    private final UsageBuffer buffer;
     private final LongSupplier unixMillis;
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService scheduler;
     private final Time time;
-    private long writtenNanos;
+    private long lastFlushNanos;
 
     /**
+     * Creates a loop that is not yet started.
+     *
      * @param coordinator this coordinator's id
-     * @param unixMillis the time that batches bear
+     * @param unixMillis the clock for batch timestamps
      */
     public UsageLoop(
             String coordinator,
             ReplicatedLog log,
-            UsageBuffer book,
+            UsageBuffer buffer,
             LongSupplier unixMillis,
             Time time) {
         this.coordinator = coordinator;
         this.log = log;
-        this.book = book;
+        this.buffer = buffer;
         this.unixMillis = unixMillis;
         this.time = time;
-        this.writtenNanos = time.nanoTime();
-        this.thread = time.newScheduler("sahkar-usage");
+        this.lastFlushNanos = time.nanoTime();
+        this.scheduler = time.newScheduler("sahkar-usage");
     }
 
-    /** Begins. */
+    /** Starts the loop. */
     public void start() {
         var _ =
-                thread.scheduleWithFixedDelay(
-                        this::look, LOOK_MILLIS, LOOK_MILLIS, TimeUnit.MILLISECONDS);
+                scheduler.scheduleWithFixedDelay(
+                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
-    private void look() {
-        long sinceMillis = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - writtenNanos);
-        if (sinceMillis >= pauseMillis(log.state().policy().ledger().usageIntervalMillis())) {
-            writtenNanos = time.nanoTime();
-            write();
+    private void tick() {
+        long sinceMillis = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - lastFlushNanos);
+        if (sinceMillis >= flushDelayMillis(log.state().policy().ledger().usageIntervalMillis())) {
+            lastFlushNanos = time.nanoTime();
+            flush();
         }
     }
 
-    /** Tokens are held back in their meter first: both together are the interval. */
-    private static int pauseMillis(int intervalMillis) {
-        return Math.max(LOOK_MILLIS, intervalMillis - UsageMeter.HOLD_MILLIS - LOOK_MILLIS);
+    /**
+     * Subtracts the time that tokens are buffered in their meter, so that the total delay equals
+     * the interval.
+     */
+    private static int flushDelayMillis(int intervalMillis) {
+        return Math.max(TICK_MILLIS, intervalMillis - UsageMeter.MAX_BUFFER_MILLIS - TICK_MILLIS);
     }
 
-    private void write() {
+    private void flush() {
         try {
             for (int i = 0; i < MAX_BATCHES; i++) {
-                Optional<UsageBatch> batch = book.next(lastSequence(), unixMillis.getAsLong());
+                Optional<UsageBatch> batch =
+                        buffer.nextBatch(lastSequence(), unixMillis.getAsLong());
                 if (batch.isEmpty()) {
                     return;
                 }
-                settled(batch.get(), log.propose(new PostUsage(batch.get())));
+                handleResult(batch.get(), log.propose(new PostUsage(batch.get())));
             }
         } catch (LogUnavailableException e) {
             LOG.warn("usage could not be posted and will be tried again: {}", e.getMessage());
@@ -92,34 +98,34 @@ public final class UsageLoop implements AutoCloseable {
         return log.state().ledger().lastSequence(coordinator);
     }
 
-    private void settled(UsageBatch batch, Optional<Refusal> refusal) {
+    private void handleResult(UsageBatch batch, Optional<Refusal> refusal) {
         if (refusal.isEmpty()) {
-            book.done();
+            buffer.onBatchDone();
         } else if (refusal.get().reason() == Refusal.Reason.STALE) {
-            book.outOfTurn(lastSequence());
+            buffer.onSequenceConflict(lastSequence());
         } else {
             LOG.error(
                     "usage batch {} is refused and dropped: {}",
                     batch.sequence(),
                     refusal.get().message());
-            book.done();
+            buffer.onBatchDone();
         }
     }
 
-    /** Writes what is left, if the log takes it. */
+    /** Posts the remaining usage if the log is available. */
     @Override
     public void close() {
-        if (!thread.isShutdown() && !log.leaderId().isEmpty()) {
-            thread.execute(this::write);
+        if (!scheduler.isShutdown() && !log.leaderId().isEmpty()) {
+            scheduler.execute(this::flush);
         }
-        thread.shutdown();
+        scheduler.shutdown();
         try {
-            if (!thread.awaitTermination(END_SECONDS, TimeUnit.SECONDS)) {
+            if (!scheduler.awaitTermination(CLOSE_TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
                 LOG.warn("the last usage could not be posted in time");
-                thread.shutdownNow();
+                scheduler.shutdownNow();
             }
         } catch (InterruptedException _) {
-            thread.shutdownNow();
+            scheduler.shutdownNow();
             Thread.currentThread().interrupt();
         }
     }

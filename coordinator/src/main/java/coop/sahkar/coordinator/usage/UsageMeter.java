@@ -6,27 +6,30 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Counts one generation: the prompt once, when the first of the answer is there, and each token for
- * the route it came along. What a repair has computed again costs nobody and earns nothing. Told to
- * the sink every second, at each change of route, and at the end. No clock; owned by one thread.
+ * Meters one generation: the prompt once, when the first output arrives, and each completion token
+ * for the route that produced it. Recomputation during a repair is neither charged nor credited.
+ * Flushes to the sink every second, at each route change and at the end. Has no clock; confined to
+ * one thread.
  */
 public final class UsageMeter {
-    /** Longest time for which tokens are held back here. */
-    public static final int HOLD_MILLIS = 1000;
+    /** The longest time that counts are buffered here. */
+    public static final int MAX_BUFFER_MILLIS = 1000;
 
     private final String account;
     private final long promptTokens;
     private final UsageSink sink;
     private @Nullable Ticket route;
-    private boolean proven;
+    private boolean routeVerified;
     private boolean promptCounted;
-    private long heldPrompt;
-    private long heldAnswer;
-    private long heldSinceMillis;
+    private long pendingPrompt;
+    private long pendingCompletion;
+    private long pendingSinceMillis;
 
     /**
-     * @param account the payer's account of the ledger
-     * @param promptTokens what the prompt counts, as the coordinator reckons it
+     * Creates a meter.
+     *
+     * @param account the payer's ledger account
+     * @param promptTokens the prompt's size as the coordinator counts it
      */
     public UsageMeter(String account, long promptTokens, UsageSink sink) {
         this.account = account;
@@ -35,60 +38,64 @@ public final class UsageMeter {
     }
 
     /**
-     * What follows comes along this route.
+     * Attributes subsequent tokens to this route.
      *
-     * @param signed whether a coordinator's signature says so; if not, nobody earns by it
+     * @param signed whether the ticket has a valid coordinator signature; if not, no worker is
+     *     credited
      */
-    public void route(Ticket next, boolean signed) {
-        settle();
+    public void setRoute(Ticket next, boolean signed) {
+        flush();
         route = next;
-        proven = signed;
+        routeVerified = signed;
     }
 
-    /** So many more tokens were delivered. */
-    public void tokens(int count, long nowMillis) {
+    /** Counts newly delivered tokens. */
+    public void onTokens(int count, long nowMillis) {
         if (count > 0) {
-            answered(nowMillis);
-            heldAnswer += count;
+            onPromptProcessed(nowMillis);
+            pendingCompletion += count;
         }
-        settleIfDue(nowMillis);
+        flushIfDue(nowMillis);
     }
 
-    /** The answer has begun, or has ended without a token: the prompt was worked through. */
-    public void answered(long nowMillis) {
-        if (heldPrompt + heldAnswer == 0) {
-            heldSinceMillis = nowMillis;
+    /**
+     * Counts the prompt once. Called when output begins, or when the generation ends without a
+     * token.
+     */
+    public void onPromptProcessed(long nowMillis) {
+        if (pendingPrompt + pendingCompletion == 0) {
+            pendingSinceMillis = nowMillis;
         }
         if (!promptCounted) {
             promptCounted = true;
-            heldPrompt = promptTokens;
+            pendingPrompt = promptTokens;
         }
     }
 
-    /** Tells the sink what has been held back for long enough. */
-    public void settleIfDue(long nowMillis) {
-        if (nowMillis - heldSinceMillis >= HOLD_MILLIS) {
-            settle();
+    /** Flushes the counts if they have been buffered long enough. */
+    public void flushIfDue(long nowMillis) {
+        if (nowMillis - pendingSinceMillis >= MAX_BUFFER_MILLIS) {
+            flush();
         }
     }
 
-    /** Tells the sink everything. */
-    public void settle() {
-        Ticket along = route;
-        if (along == null || heldPrompt + heldAnswer == 0) {
+    /** Reports all buffered counts to the sink. */
+    public void flush() {
+        Ticket current = route;
+        if (current == null || pendingPrompt + pendingCompletion == 0) {
             return;
         }
-        List<RouteStage> stages = proven ? along.stages() : List.of();
+        List<RouteStage> stages = routeVerified ? current.stages() : List.of();
         sink.record(
                 new UsageEvent(
                         account,
-                        along.modelId(),
-                        along.blockCount(),
-                        along.epoch(),
+                        current.modelId(),
+                        current.blockCount(),
+                        current.epoch(),
                         stages,
-                        heldPrompt,
-                        heldAnswer));
-        heldPrompt = 0;
-        heldAnswer = 0;
+                        pendingPrompt,
+                        pendingCompletion));
+        pendingPrompt = 0;
+        pendingCompletion = 0;
     }
 }

@@ -3,18 +3,18 @@ package coop.sahkar.coordinator.usage;
 import java.security.PublicKey;
 import org.jspecify.annotations.Nullable;
 
-/** What a gateway needs of the ledger. Answers from memory; safe for use by many threads. */
+/** The gateway's interface to the ledger. Reads only memory; thread-safe. */
 public interface UsageService extends UsageSink {
     /**
-     * The account of the ledger that pays for a caller.
+     * Returns the ledger account that pays for a caller.
      *
-     * @param account whom the request takes its turn for
+     * @param account the account under which the request is queued
      */
     String payer(String account);
 
-    /** Turns of a caller when requests wait, against those of others; at least 1. */
-    int turnWeight(String account);
+    /** Returns the caller's relative weight in the fair queue of waiting requests; at least 1. */
+    int schedulingWeight(String account);
 
-    /** The key that session tickets are signed with; null when the pool does not know it. */
+    /** Returns the public key that verifies session tickets with this key id; null if unknown. */
     @Nullable PublicKey ticketKey(String keyId);
 }

@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.usage;
 
-/** The one place that hears of every token that was delivered. Thread-safe; must not block. */
+/** Receives the usage of every delivered token. Thread-safe; must not block. */
 @FunctionalInterface
 public interface UsageSink {
-    /** Tokens were delivered that were not told before. */
-    void record(UsageEvent use);
+    /** Records delivered tokens that were not reported before. */
+    void record(UsageEvent usage);
 }

@@ -1,7 +1,7 @@
 /**
- * Counts what generations deliver, sums it up, and brings the sums to the ledger in batches that
- * count once. What workers claim counts for nothing: tokens are those that passed through the
- * coordinator, routes those that a coordinator signed.
+ * Meters generations and posts the sums to the ledger in idempotent batches. Workers' claims are
+ * not trusted: only tokens that passed through the coordinator and routes that a coordinator signed
+ * are counted.
  */
 @NullMarked
 package coop.sahkar.coordinator.usage;

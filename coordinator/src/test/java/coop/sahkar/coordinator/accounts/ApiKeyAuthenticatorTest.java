@@ -37,7 +37,7 @@ class ApiKeyAuthenticatorTest {
     private static final InetAddress HERE = address("192.0.2.7");
 
     private final FakeLog log = new FakeLog();
-    private final String hostKey = ApiKeyFormat.draw(new Random(5));
+    private final String hostKey = ApiKeyFormat.generate(new Random(5));
     private final ApiKeyAuthenticator door =
             new ApiKeyAuthenticator(log, ApiKeyFormat.hash(hostKey));
     private final AccountService desk = new AccountService(log, new Random(6), () -> 77);
@@ -56,10 +56,10 @@ class ApiKeyAuthenticatorTest {
             })
     void whatIsNoKeyOfOursIsNoKey(@Nullable String header) {
         Caller caller = known(header, null);
-        assertThat(caller.keyed()).isFalse();
+        assertThat(caller.authenticated()).isFalse();
         assertThat(caller.account()).isEqualTo("192.0.2.7");
         log.propose(new SetAccess(new AccessPolicy(false, new TreeMap<>())));
-        assertThat(door.identify(header, null, HERE))
+        assertThat(door.authenticate(header, null, HERE))
                 .isInstanceOf(ApiKeyAuthenticator.Result.Refused.class);
     }
 
@@ -73,15 +73,15 @@ class ApiKeyAuthenticatorTest {
                 "sk-sahkar-\u0000"
             })
     void whatLooksLikeOursMustBeOne(String key) {
-        assertThat(door.identify("Bearer " + key, null, HERE))
+        assertThat(door.authenticate("Bearer " + key, null, HERE))
                 .isInstanceOf(ApiKeyAuthenticator.Result.Refused.class);
-        assertThat(door.identify(null, key, HERE))
+        assertThat(door.authenticate(null, key, HERE))
                 .isInstanceOf(ApiKeyAuthenticator.Result.Refused.class);
     }
 
     @Test
     void aKeyIsKnownUntilItIsRevokedAndKeptAsAHashOnly() {
-        AccountService.CreatedKey made = desk.create(host(), "asha", "", "", "laptop");
+        AccountService.CreatedKey made = desk.createKey(host(), "asha", "", "", "laptop");
         assertThat(made.secret()).matches("sk-sahkar-[0-9a-f]{48}");
         assertThat(known("Bearer " + made.secret(), null).name()).isEqualTo("asha");
         assertThat(known("Bearer none", made.secret()).name()).isEqualTo("asha");
@@ -89,8 +89,8 @@ class ApiKeyAuthenticatorTest {
         assertThat(snapshot).contains("asha").doesNotContain(made.secret().substring(10));
         assertThat(made.toString()).doesNotContain(made.secret());
 
-        desk.revoke(host(), made.listed().key().id());
-        assertThat(door.identify("Bearer " + made.secret(), null, HERE))
+        desk.revoke(host(), made.listing().key().id());
+        assertThat(door.authenticate("Bearer " + made.secret(), null, HERE))
                 .isInstanceOfSatisfying(
                         ApiKeyAuthenticator.Result.Refused.class,
                         refused -> assertThat(refused.problem().message()).contains("revoked"));
@@ -98,23 +98,25 @@ class ApiKeyAuthenticatorTest {
 
     @Test
     void membersHaveTheirOwnKeysAndServicesNone() {
-        Caller asha = known("Bearer " + desk.create(host(), "asha", "", "", "").secret(), null);
+        Caller asha = known("Bearer " + desk.createKey(host(), "asha", "", "", "").secret(), null);
         Caller robot =
-                known("Bearer " + desk.create(host(), "robot", "service", "", "").secret(), null);
-        assertThat(desk.create(asha, "", "", "", "second").listed().account().name())
+                known(
+                        "Bearer " + desk.createKey(host(), "robot", "service", "", "").secret(),
+                        null);
+        assertThat(desk.createKey(asha, "", "", "", "second").listing().account().name())
                 .isEqualTo("asha");
-        assertThat(desk.keys(asha)).hasSize(2);
-        assertThat(desk.keys(host())).hasSize(3);
-        forbidden(() -> desk.create(asha, "bela", "", "", ""));
-        forbidden(() -> desk.create(asha, "", "operator", "", ""));
-        forbidden(() -> desk.create(asha, "", "", "member", ""));
-        forbidden(() -> desk.create(robot, "", "", "", ""));
-        forbidden(() -> desk.keys(robot));
-        String robots = desk.keys(host()).get(2).key().id();
+        assertThat(desk.listKeys(asha)).hasSize(2);
+        assertThat(desk.listKeys(host())).hasSize(3);
+        forbidden(() -> desk.createKey(asha, "bela", "", "", ""));
+        forbidden(() -> desk.createKey(asha, "", "operator", "", ""));
+        forbidden(() -> desk.createKey(asha, "", "", "member", ""));
+        forbidden(() -> desk.createKey(robot, "", "", "", ""));
+        forbidden(() -> desk.listKeys(robot));
+        String robots = desk.listKeys(host()).get(2).key().id();
         forbidden(() -> desk.revoke(asha, robots));
         forbidden(() -> desk.revoke(robot, robots));
         forbidden(() -> change(asha, new Setting("anonymous", "off")));
-        forbidden(() -> desk.keys(known(null, null)));
+        forbidden(() -> desk.listKeys(known(null, null)));
     }
 
     @ParameterizedTest
@@ -128,7 +130,7 @@ class ApiKeyAuthenticatorTest {
                 new Setting("anonymous", "off"),
                 new Setting("tiers.gold.requests_per_minute", "9"),
                 new Setting("pool.max_wait_millis", "1234"));
-        String key = desk.create(host(), "asha", "operator", "gold", "").secret();
+        String key = desk.createKey(host(), "asha", "operator", "gold", "").secret();
         Caller asha = known("Bearer " + key, null);
         assertThat(asha.role()).isEqualTo(Role.OPERATOR);
         assertThat(asha.tier().requestsPerMinute()).isEqualTo(9);
@@ -151,34 +153,34 @@ class ApiKeyAuthenticatorTest {
     @Test
     void aRoleBelongsToOneKey() {
         log.raise();
-        String member = desk.create(host(), "asha", "", "", "").secret();
-        String operator = desk.create(host(), "asha", "operator", "", "").secret();
-        String robot = desk.create(host(), "asha", "service", "", "").secret();
+        String member = desk.createKey(host(), "asha", "", "", "").secret();
+        String operator = desk.createKey(host(), "asha", "operator", "", "").secret();
+        String robot = desk.createKey(host(), "asha", "service", "", "").secret();
         assertThat(roles(member, operator, robot))
                 .containsExactly(Role.MEMBER, Role.OPERATOR, Role.SERVICE);
-        String another = desk.create(host(), "asha", "member", "", "").secret();
+        String another = desk.createKey(host(), "asha", "member", "", "").secret();
         assertThat(roles(member, operator, robot, another))
                 .containsExactly(Role.MEMBER, Role.OPERATOR, Role.SERVICE, Role.MEMBER);
-        forbidden(() -> desk.create(known("Bearer " + member, null), "", "operator", "", ""));
+        forbidden(() -> desk.createKey(known("Bearer " + member, null), "", "operator", "", ""));
     }
 
     @Test
     void aMembersKeyMakesNoOperatorsKeyOfAnAccountThatHasOne() {
         log.raise();
-        desk.create(host(), "asha", "operator", "", "");
+        desk.createKey(host(), "asha", "operator", "", "");
         Caller member =
-                known("Bearer " + desk.create(host(), "asha", "member", "", "").secret(), null);
-        assertThat(roles(desk.create(member, "", "", "", "").secret()))
+                known("Bearer " + desk.createKey(host(), "asha", "member", "", "").secret(), null);
+        assertThat(roles(desk.createKey(member, "", "", "", "").secret()))
                 .containsExactly(Role.MEMBER);
     }
 
     @Test
     void keysOfOlderReleasesKeepWhatTheirAccountMay() {
-        String old = desk.create(host(), "asha", "operator", "", "").secret();
-        assertThatThrownBy(() -> desk.create(host(), "asha", "member", "", ""))
+        String old = desk.createKey(host(), "asha", "operator", "", "").secret();
+        assertThatThrownBy(() -> desk.createKey(host(), "asha", "member", "", ""))
                 .hasMessageContaining("Not every coordinator");
         log.raise();
-        desk.create(host(), "asha", "member", "", "");
+        desk.createKey(host(), "asha", "member", "", "");
         assertThat(roles(old)).containsExactly(Role.OPERATOR);
     }
 
@@ -223,19 +225,19 @@ class ApiKeyAuthenticatorTest {
         assertThatThrownBy(what)
                 .isInstanceOfSatisfying(
                         AccountService.RefusedException.class,
-                        no -> assertThat(no.why()).isEqualTo(AccountService.Reason.FORBIDDEN));
+                        no -> assertThat(no.reason()).isEqualTo(AccountService.Reason.FORBIDDEN));
     }
 
     @Test
     void whatIsNotSaidStaysAsSomebodyElseMadeIt() {
         log.raise();
         change(host(), new Setting("tiers.gold.tokens_per_day", "5"));
-        desk.create(host(), "asha", "", "", "");
+        desk.createKey(host(), "asha", "", "", "");
         AccountService elsewhere = new AccountService(log, new Random(8), () -> 78);
-        elsewhere.create(host(), "asha", "service", "", "");
-        AccountService.CreatedKey made = desk.create(host(), "asha", "", "gold", "");
-        assertThat(made.listed().account().role()).isEqualTo(Role.MEMBER);
-        assertThat(made.listed().account().tier()).isEqualTo("gold");
+        elsewhere.createKey(host(), "asha", "service", "", "");
+        AccountService.CreatedKey made = desk.createKey(host(), "asha", "", "gold", "");
+        assertThat(made.listing().account().role()).isEqualTo(Role.MEMBER);
+        assertThat(made.listing().account().tier()).isEqualTo("gold");
         assertThat(log.state().accounts().accounts()).hasSize(1);
     }
 
@@ -245,12 +247,12 @@ class ApiKeyAuthenticatorTest {
         Setting five = new Setting("tiers.gold.tokens_per_day", "5");
         Setting six = new Setting("tiers.gold.tokens_per_day", "6");
         Setting none = new Setting("tiers.gold.tokens_per_day", "");
-        desk.change(host(), List.of(five), List.of(none));
-        desk.change(host(), List.of(six), List.of(five, new Setting("anonymous", "on")));
-        assertThatThrownBy(() -> desk.change(host(), List.of(five), List.of(five)))
+        desk.changePolicy(host(), List.of(five), List.of(none));
+        desk.changePolicy(host(), List.of(six), List.of(five, new Setting("anonymous", "on")));
+        assertThatThrownBy(() -> desk.changePolicy(host(), List.of(five), List.of(five)))
                 .isInstanceOfSatisfying(
                         AccountService.RefusedException.class,
-                        no -> assertThat(no.why()).isEqualTo(AccountService.Reason.OVERTAKEN))
+                        no -> assertThat(no.reason()).isEqualTo(AccountService.Reason.CONFLICT))
                 .hasMessage("tiers.gold.tokens_per_day is '6' and not '5'.");
         assertThat(desk.latestPolicy().all()).containsEntry(six.name(), "6");
     }
@@ -258,12 +260,12 @@ class ApiKeyAuthenticatorTest {
     @Test
     void aCoordinatorThatReachesNobodyServesWhoRunsItOnly() {
         Caller operator = host();
-        String key = desk.create(operator, "asha", "", "", "").secret();
-        log.ageMillis = ApiKeyAuthenticator.MOST_AGE_MILLIS;
+        String key = desk.createKey(operator, "asha", "", "", "").secret();
+        log.ageMillis = ApiKeyAuthenticator.MAX_STALENESS_MILLIS;
         assertThat(known("Bearer " + key, null).name()).isEqualTo("asha");
-        log.ageMillis = ApiKeyAuthenticator.MOST_AGE_MILLIS + 1;
+        log.ageMillis = ApiKeyAuthenticator.MAX_STALENESS_MILLIS + 1;
         for (String header : List.of("Bearer " + key, "Bearer none")) {
-            assertThat(door.identify(header, null, HERE))
+            assertThat(door.authenticate(header, null, HERE))
                     .isInstanceOfSatisfying(
                             ApiKeyAuthenticator.Result.Refused.class,
                             no ->
@@ -274,7 +276,7 @@ class ApiKeyAuthenticatorTest {
     }
 
     private void change(Caller caller, Setting... settings) {
-        desk.change(caller, List.of(settings), List.of());
+        desk.changePolicy(caller, List.of(settings), List.of());
     }
 
     private Caller host() {
@@ -282,7 +284,8 @@ class ApiKeyAuthenticatorTest {
     }
 
     private Caller known(@Nullable String authorization, @Nullable String apiKey) {
-        return ((ApiKeyAuthenticator.Result.Accepted) door.identify(authorization, apiKey, HERE))
+        return ((ApiKeyAuthenticator.Result.Accepted)
+                        door.authenticate(authorization, apiKey, HERE))
                 .caller();
     }
 

@@ -57,7 +57,7 @@ class AuditorTest {
             JudgedPool pool = new JudgedPool(3, seed);
             pool.faults.put("b2", Fault.WRONG);
             // Each of the nine has its turn, and then it has every second one.
-            audit(pool, 9 + 2 * SuspicionTracker.TRIALS_TO_LOSE + 6, seed);
+            audit(pool, 9 + 2 * SuspicionTracker.FAILURES_TO_EXCLUDE + 6, seed);
             assertThat(pool.excluded()).as("seed %s", seed).containsExactly("b2");
         }
     }
@@ -73,7 +73,8 @@ class AuditorTest {
         if (copies == 1) {
             assertThat(pool.asked).as("questions to chains that nothing replaces").isZero();
         } else {
-            assertThat(counts.lastOpen()).contains("disagree, and nobody else holds those blocks");
+            assertThat(counts.lastInconclusiveReason())
+                    .contains("disagree, and nobody else holds those blocks");
         }
     }
 

@@ -79,7 +79,9 @@ final class JudgedPool implements ProbeRunner {
                                 0,
                                 0,
                                 ShardStatus.TokenTimings.UNKNOWN);
-                serving.put(id, new WorkerPresence(id, State.HERE, 1, List.of(shard), 1, Map.of()));
+                serving.put(
+                        id,
+                        new WorkerPresence(id, State.CONNECTED, 1, List.of(shard), 1, Map.of()));
             }
         }
         return serving;
@@ -102,7 +104,7 @@ final class JudgedPool implements ProbeRunner {
     }
 
     @Override
-    public ProbeResult ask(
+    public ProbeResult run(
             ProbeRequest question, Collection<String> avoid, Collection<String> prefer) {
         asked++;
         List<String> chain = new ArrayList<>();

@@ -17,8 +17,10 @@ class ClusterMonitorTest {
     })
     void othersAreNotToldAWorseAddressThanTheyKnow(String own, String known, String told) {
         CoordinatorRecord said = new CoordinatorRecord("a", own, 7, "new-key");
-        assertThat(ClusterMonitor.told(said, new CoordinatorRecord("a", known, 6, "old-key")))
+        assertThat(
+                        ClusterMonitor.recordToAnnounce(
+                                said, new CoordinatorRecord("a", known, 6, "old-key")))
                 .isEqualTo(new CoordinatorRecord("a", told, 7, "new-key"));
-        assertThat(ClusterMonitor.told(said, null)).isEqualTo(said);
+        assertThat(ClusterMonitor.recordToAnnounce(said, null)).isEqualTo(said);
     }
 }

@@ -125,8 +125,8 @@ class GroupTest {
             everyMemberWrites("stopped");
             manual.jump(Duration.ofDays(1));
             for (Node node : nodes.values()) {
-                ApiKeyAuthenticator doorkeeper = node.coordinator().gate().doorkeeper();
-                assertThat(doorkeeper.identify(null, null, InetAddress.getLoopbackAddress()))
+                ApiKeyAuthenticator doorkeeper = node.coordinator().accessControl().authenticator();
+                assertThat(doorkeeper.authenticate(null, null, InetAddress.getLoopbackAddress()))
                         .isInstanceOf(ApiKeyAuthenticator.Result.Accepted.class);
             }
             start("b", "");
@@ -137,9 +137,9 @@ class GroupTest {
     private void everyMemberWrites(String step) {
         Caller operator = new Caller("op", "op", true, Role.OPERATOR, Tier.unlimited("member"));
         nodes.forEach((id, node) -> {
-            AccountService desk = node.coordinator().gate().desk();
-            desk.create(operator, step + "-" + id, "", "", "");
-            assertThat(desk.keys(operator))
+            AccountService desk = node.coordinator().accessControl().accounts();
+            desk.createKey(operator, step + "-" + id, "", "", "");
+            assertThat(desk.listKeys(operator))
                     .anyMatch(key -> key.account().name().equals(step + "-" + id));
         });
     }
@@ -171,12 +171,12 @@ class GroupTest {
     private void restoresTo(String source) {
         byte[] backup = PoolBackup.write(node(source).coordinator().pool().state());
         Path target = directory.resolve("restored");
-        BackupRestorer.into(target, "r", backup, time);
-        assertThatThrownBy(() -> BackupRestorer.into(target, "r", backup, time))
+        BackupRestorer.restore(target, "r", backup, time);
+        assertThatThrownBy(() -> BackupRestorer.restore(target, "r", backup, time))
                 .hasMessageContaining("is not empty");
         byte[] torn = backup.clone();
         torn[torn.length - 1]++;
-        assertThatThrownBy(() -> BackupRestorer.into(directory.resolve("torn"), "r", torn, time))
+        assertThatThrownBy(() -> BackupRestorer.restore(directory.resolve("torn"), "r", torn, time))
                 .hasMessageContaining("damaged");
         try (Node restored = open("r", target, "")) {
             var before = node(source).coordinator().pool().state();
@@ -193,7 +193,7 @@ class GroupTest {
         for (Node node : nodes.values()) {
             var cluster = node.coordinator().pool().state().cluster();
             assertThat(cluster.coordinators()).containsOnlyKeys("a", "b", "c");
-            assertThat(cluster.level()).isEqualTo(FeatureLevel.KNOWN);
+            assertThat(cluster.level()).isEqualTo(FeatureLevel.SUPPORTED);
             assertThat(node.coordinator().gateways())
                     .containsExactlyInAnyOrderElementsOf(
                             nodes.values().stream().map(Node::address).toList());
@@ -243,13 +243,17 @@ class GroupTest {
 
     private Node open(String id, Path data, String joinThrough) {
         Optional<LastKnownMembership> before = LastKnownMembership.read(data);
-        int port = before.map(b -> Integer.parseInt(b.raft().replaceFirst(".*:", ""))).orElse(0);
+        int port =
+                before.map(b -> Integer.parseInt(b.raftEndpoint().replaceFirst(".*:", "")))
+                        .orElse(0);
         CoordinatorOptions options =
                 CoordinatorOptions.single(id, data).withRaft("127.0.0.1", port);
         Coordinator coordinator =
                 Coordinator.start(
-                        joinThrough.isEmpty() ? options : options.joining(joinThrough), time);
-        Gateway gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
+                        joinThrough.isEmpty() ? options : options.withJoinAddress(joinThrough),
+                        time);
+        Gateway gateway =
+                Gateway.start(coordinator, GatewayOptions.defaults().withAddress("127.0.0.1", 0));
         coordinator.announce("127.0.0.1:" + gateway.port());
         return new Node(coordinator, gateway);
     }

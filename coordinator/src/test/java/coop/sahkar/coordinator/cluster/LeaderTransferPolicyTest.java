@@ -30,11 +30,11 @@ class LeaderTransferPolicyTest {
     @Test
     void workersGetTimeToFindALeader() {
         LeaderTransferPolicy choice = new LeaderTransferPolicy();
-        for (int i = 1; i < LeaderTransferPolicy.PATIENT_LOOKS; i++) {
-            assertThat(choice.look(0, 5, others(Map.of("b", 5)))).isEmpty();
+        for (int i = 1; i < LeaderTransferPolicy.GRACE_TICKS; i++) {
+            assertThat(choice.tick(0, 5, others(Map.of("b", 5)))).isEmpty();
         }
-        assertThat(choice.look(5, 5, others(Map.of("b", 5)))).isEmpty();
-        assertThat(choice.look(0, 5, others(Map.of("b", 5)))).isEmpty();
+        assertThat(choice.tick(5, 5, others(Map.of("b", 5)))).isEmpty();
+        assertThat(choice.tick(0, 5, others(Map.of("b", 5)))).isEmpty();
         assertThat(asked).isZero();
     }
 
@@ -70,8 +70,8 @@ class LeaderTransferPolicyTest {
     private Optional<String> afterPatience(int here, int known, Map<String, Integer> others) {
         LeaderTransferPolicy choice = new LeaderTransferPolicy();
         Optional<String> last = Optional.empty();
-        for (int i = 0; i < LeaderTransferPolicy.PATIENT_LOOKS; i++) {
-            last = choice.look(here, known, others(others));
+        for (int i = 0; i < LeaderTransferPolicy.GRACE_TICKS; i++) {
+            last = choice.tick(here, known, others(others));
         }
         return last;
     }

@@ -20,7 +20,7 @@ class LoopbackAddressesTest {
                 "a.localhost:1"
             })
     void isOfNoUseElsewhere(String endpoint) {
-        assertThat(LoopbackAddresses.is(endpoint)).isTrue();
+        assertThat(LoopbackAddresses.isLocalOnly(endpoint)).isTrue();
     }
 
     @ParameterizedTest
@@ -32,6 +32,6 @@ class LoopbackAddressesTest {
                 "localhost.example:1"
             })
     void isReachedFromElsewhere(String endpoint) {
-        assertThat(LoopbackAddresses.is(endpoint)).isFalse();
+        assertThat(LoopbackAddresses.isLocalOnly(endpoint)).isFalse();
     }
 }

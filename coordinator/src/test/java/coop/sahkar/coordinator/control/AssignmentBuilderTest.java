@@ -50,7 +50,7 @@ class AssignmentBuilderTest {
                         .addShards(AssignedShard.newBuilder().setModelId("whole"))
                         .addShards(AssignedShard.newBuilder().setModelId("broken"))
                         .build();
-        Assignment told = AssignmentBuilder.ofLeaver(all, "whole"::equals);
+        Assignment told = AssignmentBuilder.forLeavingWorker(all, "whole"::equals);
         assertThat(told.getGeneration()).isEqualTo(7);
         assertThat(told.getShardsList())
                 .extracting(AssignedShard::getModelId)
@@ -72,8 +72,8 @@ class AssignmentBuilderTest {
         assertThat(assigned("head").getDraft().getSourcesList())
                 .containsExactly("http://h/small", "sahkar://near.test:4000", "sahkar://relay/far");
         assertThat(assigned("tail").hasDraft()).isFalse();
-        assertThat(assignments().namesRelayed("head", "far")).isTrue();
-        assertThat(assignments().namesRelayed("tail", "far")).isFalse();
+        assertThat(assignments().hasRelayedSource("head", "far")).isTrue();
+        assertThat(assignments().hasRelayedSource("tail", "far")).isFalse();
 
         apply(new SetDraftModel(LARGE.id(), ""));
         assertThat(assigned("head").hasDraft()).isFalse();
@@ -123,7 +123,7 @@ class AssignmentBuilderTest {
                 worker,
                 new WorkerPresence(
                         worker,
-                        State.HERE,
+                        State.CONNECTED,
                         1,
                         List.of(),
                         1,
@@ -165,7 +165,7 @@ class AssignmentBuilderTest {
                 worker,
                 new WorkerPresence(
                         worker,
-                        State.HERE,
+                        State.CONNECTED,
                         1,
                         shards,
                         1,

@@ -51,7 +51,7 @@ class ReachabilityProberTest {
             assertThat(verdicts.getFirst()).get().asString().contains("nobody answers");
             serve("w", refusing.port());
         }
-        time.advance(Duration.ofMillis(ReachabilityProber.PAUSE_MILLIS - 1));
+        time.advance(Duration.ofMillis(ReachabilityProber.INITIAL_BACKOFF_MILLIS - 1));
         assertThat(verdicts).hasSize(1);
         time.advance(Duration.ofMillis(1));
         assertThat(thread.join(TestDefaults.HANG)).isTrue();
@@ -65,7 +65,7 @@ class ReachabilityProberTest {
         time.awaitSleepers(1);
         assertThat(verdicts.getFirst()).get().asString().contains("another worker answers");
         wanted.set(false);
-        time.advance(Duration.ofMillis(ReachabilityProber.PAUSE_MILLIS));
+        time.advance(Duration.ofMillis(ReachabilityProber.INITIAL_BACKOFF_MILLIS));
         assertThat(thread.join(TestDefaults.HANG)).isTrue();
         assertThat(verdicts).allMatch(Optional::isPresent);
     }
@@ -73,7 +73,7 @@ class ReachabilityProberTest {
     private Thread dial(String workerId, int port) {
         Thread thread =
                 Thread.startVirtualThread(() ->
-                        dialBack.untilFound(
+                        dialBack.probeUntilReachable(
                                 workerId, "127.0.0.1:" + port, wanted::get, verdicts::add));
         dialling = thread;
         return thread;

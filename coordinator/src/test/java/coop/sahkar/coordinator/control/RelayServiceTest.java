@@ -105,7 +105,7 @@ class RelayServiceTest {
     /** An end of a connection that says nothing, and forgets what it hears. */
     private static final class SilentEnd implements TunnelEnd {
         @Override
-        public void joins(Tunnel tunnel) {}
+        public void bind(Tunnel tunnel) {}
 
         @Override
         public void send(ByteString data) {}
@@ -116,7 +116,7 @@ class RelayServiceTest {
         }
 
         @Override
-        public void ask() {}
+        public void requestChunk() {}
 
         @Override
         public void close(@Nullable Problem why) {}
@@ -206,7 +206,7 @@ class RelayServiceTest {
     }
 
     private ByteString token(String worker) {
-        return ByteString.copyFrom(tokens.of(worker));
+        return ByteString.copyFrom(tokens.tokenFor(worker));
     }
 
     private SignedTicket ticket(KeyPair by, long expires, String... workers) {
@@ -272,8 +272,8 @@ class RelayServiceTest {
 
         await().until(() -> called.text().equals("before it is taken, and after"));
         await().until(() -> caller.text().equals("heard"));
-        assertThat(desk.bytes("b")).isEqualTo(34);
-        assertThat(desk.bytes("a")).isZero();
+        assertThat(desk.relayedBytes("b")).isEqualTo(34);
+        assertThat(desk.relayedBytes("a")).isZero();
 
         called.say(", bye");
         called.call().onCompleted();
@@ -367,7 +367,7 @@ class RelayServiceTest {
             await().pollInterval(Duration.ofMillis(1))
                     .until(() -> called.heardBytes.get() == bytes);
             time.advance(Duration.ofMillis(124));
-            assertThat(desk.bytes("b")).isEqualTo(bytes);
+            assertThat(desk.relayedBytes("b")).isEqualTo(bytes);
             time.advance(Duration.ofMillis(1));
         }
     }
@@ -402,7 +402,7 @@ class RelayServiceTest {
         RelayParty unheard = dial(dialling("a", "b"));
         line.next();
         time.advance(Duration.ofMillis(time.stretch(5_000) - 1));
-        assertThat(desk.answer("b", call, new SilentEnd()))
+        assertThat(desk.acceptCall("b", call, new SilentEnd()))
                 .isEqualTo(new ConnectResult.Connected());
         time.advance(Duration.ofMillis(1));
         assertEnds(unheard, "did not take a relayed call");
@@ -419,7 +419,7 @@ class RelayServiceTest {
                         .as("a call that is not taken yet counts")
                         .isInstanceOf(ConnectResult.Refused.class);
             }
-            assertThat(desk.answer("b", line.next(), new SilentEnd()))
+            assertThat(desk.acceptCall("b", line.next(), new SilentEnd()))
                     .isEqualTo(new ConnectResult.Connected());
         }
         assertEnds(dial(dialling("a", "b")), "RESOURCE_EXHAUSTED");
@@ -460,13 +460,13 @@ class RelayServiceTest {
     void reachFollowsTheDialAndTheLine() {
         long attachment = leases.attached("b", 0);
         assertThat(reach("b")).isEqualTo(Reach.DIRECT);
-        leases.dialled("b", attachment, Reach.TESTING);
+        leases.setProbedReach("b", attachment, Reach.TESTING);
         assertThat(reach("b")).isEqualTo(Reach.TESTING);
-        leases.dialled("b", attachment, Reach.UNREACHABLE);
+        leases.setProbedReach("b", attachment, Reach.UNREACHABLE);
         assertThat(reach("b")).isEqualTo(Reach.UNREACHABLE);
         attach("b");
         assertThat(reach("b")).isEqualTo(Reach.RELAYED);
-        leases.dialled("b", attachment, Reach.DIRECT);
+        leases.setProbedReach("b", attachment, Reach.DIRECT);
         assertThat(reach("b")).isEqualTo(Reach.DIRECT);
     }
 

@@ -35,7 +35,7 @@ class WithdrawalLoopTest {
     void itGoesWhenItsAnswersHaveEnded(boolean noticed, boolean answers, long after, boolean goes) {
         apply(new PublishModel(TINY, List.of("http://h/f"), 0, 1));
         apply(new ScheduleWithdrawal(TINY.id(), 0, noticed ? WEEK : 0));
-        assertThat(WithdrawalLoop.due(state, _ -> answers, WEEK + after))
+        assertThat(WithdrawalLoop.dueModels(state, _ -> answers, WEEK + after))
                 .isEqualTo(goes ? List.of(TINY.id()) : List.of());
     }
 

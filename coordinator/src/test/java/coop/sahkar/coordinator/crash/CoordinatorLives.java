@@ -66,7 +66,7 @@ final class CoordinatorLives {
     }
 
     static void restore(Path folder) {
-        BackupRestorer.into(
+        BackupRestorer.restore(
                 folder.resolve("data"), "c1", PoolBackup.write(backedUp(2)), TestDefaults.TIME);
     }
 
@@ -76,12 +76,12 @@ final class CoordinatorLives {
     }
 
     static void makeKey(Coordinator coordinator, int number) {
-        coordinator.gate().desk().create(OPERATOR, "account-" + number, "", "", "");
+        coordinator.accessControl().accounts().createKey(OPERATOR, "account-" + number, "", "", "");
     }
 
     /** Names of the accounts that have a key. */
     static List<String> keyed(Coordinator coordinator) {
-        return coordinator.gate().desk().keys(OPERATOR).stream()
+        return coordinator.accessControl().accounts().listKeys(OPERATOR).stream()
                 .map(listed -> listed.account().name())
                 .toList();
     }

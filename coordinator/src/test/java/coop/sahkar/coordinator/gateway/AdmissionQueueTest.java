@@ -31,13 +31,13 @@ class AdmissionQueueTest {
         }
         List<String> order = List.of(served.split(" ", -1));
         for (String who : order) {
-            assertThat(queue.place(waiter -> waiter.who().equals(who)))
+            assertThat(queue.position(waiter -> waiter.item().equals(who)))
                     .as("the place that %s is told", who)
                     .isEqualTo(order.indexOf(who) + 1);
         }
         assertThat(serveAll(Set.of())).isEqualTo(served);
         assertThat(queue.size()).isZero();
-        assertThat(queue.place(_ -> true)).isZero();
+        assertThat(queue.position(_ -> true)).isZero();
     }
 
     @Test
@@ -63,7 +63,7 @@ class AdmissionQueueTest {
     void whoGotNothingForItsTurnComesFirstAgain() {
         add("a1", "m");
         Waiter<String> first = queue.next(Set.of()).orElseThrow();
-        queue.served(first, nowMillis);
+        queue.markServed(first, nowMillis);
         add("a2", "m");
         queue.addFirst(first);
         assertThat(serveAll(Set.of())).isEqualTo("a1 a2");
@@ -73,14 +73,14 @@ class AdmissionQueueTest {
     void isBoundedAndLeavesHalfToOthers() {
         add("a1", "m");
         add("a2", "m");
-        assertThat(queue.tooLong("a", 4)).isFalse();
+        assertThat(queue.isOverLimit("a", 4)).isFalse();
         add("a3", "m");
-        assertThat(queue.tooLong("a", 4)).as("more than half").isTrue();
-        assertThat(queue.tooLong("b", 4)).isFalse();
+        assertThat(queue.isOverLimit("a", 4)).as("more than half").isTrue();
+        assertThat(queue.isOverLimit("b", 4)).isFalse();
         add("b1", "m");
         add("b2", "m");
-        assertThat(queue.tooLong("b", 4)).as("five where four may be").isTrue();
-        assertThat(queue.tooLong("c", 0)).as("nobody may wait").isTrue();
+        assertThat(queue.isOverLimit("b", 4)).as("five where four may be").isTrue();
+        assertThat(queue.isOverLimit("c", 0)).as("nobody may wait").isTrue();
     }
 
     @Test
@@ -89,12 +89,12 @@ class AdmissionQueueTest {
         add("a2", "n");
         add("b1", "m");
         assertThat(queue.removeIf(w -> w.model().equals("m")))
-                .extracting(Waiter::who)
+                .extracting(Waiter::item)
                 .containsExactly("a1", "b1");
         assertThat(queue.size()).isEqualTo(1);
-        assertThat(queue.waitsFor("m")).isFalse();
-        assertThat(queue.waitsFor("n")).isTrue();
-        assertThatThrownBy(() -> queue.served(new Waiter<>("a1", "a", "m", 0), 0))
+        assertThat(queue.hasWaiters("m")).isFalse();
+        assertThat(queue.hasWaiters("n")).isTrue();
+        assertThatThrownBy(() -> queue.markServed(new Waiter<>("a1", "a", "m", 0), 0))
                 .isInstanceOf(IllegalStateException.class);
     }
 
@@ -139,7 +139,7 @@ class AdmissionQueueTest {
         }
         for (int i = 0; i < turns; i++) {
             Waiter<String> next = weighted.next(Set.of()).orElseThrow();
-            weighted.served(next, 0);
+            weighted.markServed(next, 0);
             served[next.account().charAt(0) - 'a']++;
         }
         assertThat(served[0]).isBetween(ofA - 2, ofA + 2);
@@ -157,9 +157,9 @@ class AdmissionQueueTest {
         for (int i = 0; i < 20; i++) {
             weighted.add(new Waiter<>("g", "giver" + i, "m", 0));
         }
-        while (!weighted.next(Set.of()).orElseThrow().who().equals("poor")) {
+        while (!weighted.next(Set.of()).orElseThrow().item().equals("poor")) {
             Waiter<String> giver = weighted.next(Set.of()).orElseThrow();
-            weighted.served(giver, 0);
+            weighted.markServed(giver, 0);
             weighted.add(giver);
             before++;
         }
@@ -171,14 +171,14 @@ class AdmissionQueueTest {
     }
 
     private void serve(Optional<Waiter<String>> waiter) {
-        queue.served(waiter.orElseThrow(), nowMillis);
+        queue.markServed(waiter.orElseThrow(), nowMillis);
     }
 
     private String serveAll(Set<String> full) {
         List<String> served = new ArrayList<>();
         Optional<Waiter<String>> next = queue.next(full);
         while (next.isPresent()) {
-            served.add(next.get().who());
+            served.add(next.get().item());
             serve(next);
             next = queue.next(full);
         }

@@ -37,7 +37,7 @@ class AuditClientTest {
         fixture.pool.restMillis = 60_000;
         ScriptedHead head = fixture.head("w1", ScriptedHead.saying("A", " computer."));
         fixture.caller.chat(GatewayFixture.chat(",\"temperature\":0,\"max_tokens\":16"));
-        audits.ask(QUESTION, List.of(), List.of());
+        audits.run(QUESTION, List.of(), List.of());
         assertThat(head.requests).hasSize(2);
         assertThat(general(head.requests.get(1))).isEqualTo(general(head.requests.get(0)));
         assertThat(id(head.requests.get(1))).hasSameSizeAs(id(head.requests.get(0)));
@@ -58,11 +58,11 @@ class AuditClientTest {
     void anAnswerIsWhatWasSaidAndByWhom() throws InterruptedException {
         fixture.head("w1", ScriptedHead.saying("No."));
         fixture.head("w2", ScriptedHead.saying("A", " computer."));
-        assertThat(audits.ask(QUESTION, List.of("w1"), List.of()))
+        assertThat(audits.run(QUESTION, List.of("w1"), List.of()))
                 .isEqualTo(
                         new ProbeResult.Completed(List.of("w2"), List.of(100, 101), "A computer."));
         assertThat(fixture.pool.released).hasSize(1);
-        assertThat(audits.ask(QUESTION, List.of("w1", "w2"), List.of()))
+        assertThat(audits.run(QUESTION, List.of("w1", "w2"), List.of()))
                 .isEqualTo(new ProbeResult.NoRoute());
     }
 
@@ -82,19 +82,19 @@ class AuditClientTest {
         });
         assertSilence("its route was mended");
         head.now((_, call) -> {
-            for (int i = 0; i <= QUESTION.tokens(); i++) {
+            for (int i = 0; i <= QUESTION.maxTokens(); i++) {
                 call.token(i, "more");
             }
-            call.finished(FinishReason.FINISH_REASON_LENGTH, QUESTION.tokens());
+            call.finished(FinishReason.FINISH_REASON_LENGTH, QUESTION.maxTokens());
         });
         assertSilence("more than it was asked for");
         assertThat(fixture.pool.released).hasSize(3);
     }
 
     private void assertSilence(String why) throws InterruptedException {
-        assertThat(audits.ask(QUESTION, List.of(), List.of()))
+        assertThat(audits.run(QUESTION, List.of(), List.of()))
                 .isInstanceOfSatisfying(
                         ProbeResult.Failed.class,
-                        silence -> assertThat(silence.why()).contains(why));
+                        silence -> assertThat(silence.reason()).contains(why));
     }
 }

@@ -276,7 +276,7 @@ class BadInputFuzzTest {
         } else if (node instanceof ArrayNode array) {
             for (int i = 0; i < array.size(); i++) {
                 if (left[0]-- == 0) {
-                    array.set(i, Json.text("@odd@"));
+                    array.set(i, Json.stringNode("@odd@"));
                     return;
                 }
                 replace(array.get(i), left);

@@ -180,8 +180,8 @@ class BreadthTest {
                         Gateway.start(
                                 fixture.pool,
                                 GatewayOptions.defaults()
-                                        .at("127.0.0.1", 0)
-                                        .withRoutesTold(false)
+                                        .withAddress("127.0.0.1", 0)
+                                        .withExposeRoutes(false)
                                         .withCors(List.of("https://example.org")));
                 Caller other = new Caller(silent.url())) {
             Caller.Reply quiet = other.chat(GatewayFixture.chat(""));

@@ -171,7 +171,7 @@ class ClientShapesTest {
         assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo(field);
         ChatMessage said = asked().getMessages(2);
         assertThat(said.getRole()).isEqualTo("tool");
-        assertThat(said.getContent()).isEqualTo("Here:\n" + ChatReader.NO_TEXT);
+        assertThat(said.getContent()).isEqualTo("Here:\n" + ChatReader.NON_TEXT_PLACEHOLDER);
     }
 
     @Test

@@ -48,7 +48,7 @@ class ConnectionsTest {
     @SystemStage // needs ::1
     void whoeverLooksForLocalhostInIpv6FindsIt() throws IOException {
         int port = FreePort.pick();
-        GatewayOptions options = GatewayFixture.OPTIONS.at("127.0.0.1", port);
+        GatewayOptions options = GatewayFixture.OPTIONS.withAddress("127.0.0.1", port);
         try (GatewayFixture fixture = new GatewayFixture(options);
                 Caller caller = new Caller("http://[::1]:" + port)) {
             assertThat(caller.get("/v1/models").status()).isEqualTo(200);

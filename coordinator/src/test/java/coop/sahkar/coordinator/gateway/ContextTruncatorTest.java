@@ -209,7 +209,7 @@ class ContextTruncatorTest {
                         () -> caller.post("/api/chat", chat(9, "")), Thread::startVirtualThread);
         await().until(() -> fixture.gateway.waiting() == 1);
         fixture.pool.refusal = null;
-        fixture.advanceUntil(AdmissionController.LOOK_MILLIS, () -> !head.tokenized.isEmpty());
+        fixture.advanceUntil(AdmissionController.POLL_MILLIS, () -> !head.tokenized.isEmpty());
         assertThat(reply.join().status()).isEqualTo(200);
         assertThat(asked()).hasSize(10);
     }
@@ -217,7 +217,7 @@ class ContextTruncatorTest {
     @Test
     void aChainOfResponsesOutlivesTheSizeLimitOfTheStore() {
         String body = "{\"truncation\":\"auto\",\"input\":\"%s\"%s}";
-        String huge = "x".repeat(GatewayLimits.MAX_KEPT_RESPONSE_BYTES);
+        String huge = "x".repeat(GatewayLimits.MAX_STORED_RESPONSE_BYTES);
         String id =
                 caller.post("/v1/responses", body.formatted(huge, ""))
                         .json()

@@ -72,7 +72,7 @@ class CountedUseTest {
         assertThat(desk.uses.getFirst().stages().getFirst().workerId()).isEqualTo("a");
         assertThat(desk.uses.getFirst().promptTokens()).isEqualTo(PROMPT);
         assertThat(desk.uses.getLast().stages().getFirst().workerId()).isEqualTo("b");
-        assertThat(desk.uses.getLast().answerTokens()).isEqualTo(2);
+        assertThat(desk.uses.getLast().completionTokens()).isEqualTo(2);
         assertThat(desk.uses.getLast().promptTokens()).isZero();
     }
 
@@ -105,7 +105,7 @@ class CountedUseTest {
         var reply = fixture.caller.chatAsync(GatewayFixture.chat(""));
         fixture.awaitRetry();
         fixture.pool.remove("a");
-        fixture.jump(GatewayFixture.TIMEOUTS.spareMillis());
+        fixture.jump(GatewayFixture.TIMEOUTS.rerouteMillis());
         assertThat(Caller.result(reply).status()).isGreaterThan(400);
         assertThat(desk.uses).isEmpty();
     }
@@ -124,7 +124,7 @@ class CountedUseTest {
         KeyPair pair = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
         UsageEvent use = afterReroute(pair, "forged", "friend");
         assertThat(use.stages()).isEmpty();
-        assertThat(use.answerTokens()).isEqualTo(1);
+        assertThat(use.completionTokens()).isEqualTo(1);
     }
 
     private UsageEvent afterReroute(KeyPair pair, String keyId, String spare) {

@@ -26,7 +26,7 @@ final class CountingDesk implements UsageService {
     }
 
     @Override
-    public int turnWeight(String account) {
+    public int schedulingWeight(String account) {
         return weights.getOrDefault(account, 1);
     }
 
@@ -42,7 +42,7 @@ final class CountingDesk implements UsageService {
     }
 
     long answerTokens() {
-        return uses.stream().mapToLong(UsageEvent::answerTokens).sum();
+        return uses.stream().mapToLong(UsageEvent::completionTokens).sum();
     }
 
     long promptTokens() {

@@ -128,7 +128,7 @@ class EchoTest {
         JsonNode choices = complete(prompts, "").json().get("choices");
         assertThat(choices).hasSize(100);
         assertThat(choices.get(99).get("text").stringValue()).isEqualTo("99");
-        assertThat(most.get()).isLessThanOrEqualTo(GatewayLimits.RUNS_AT_ONCE);
+        assertThat(most.get()).isLessThanOrEqualTo(GatewayLimits.MAX_CONCURRENT_RUNS);
     }
 
     @Test

@@ -56,12 +56,12 @@ class FaultsTest {
         assertThat(resumed.getDeliveredBytes()).isEqualTo(8);
         ScriptedPool.Draw draw = fixture.pool.draws.get(1);
         assertThat(draw.avoid()).containsExactly("a");
-        assertThat(draw.epoch()).isEqualTo(ResumePlan.UNHEARD_REPAIRS);
+        assertThat(draw.epoch()).isEqualTo(ResumePlan.UNSEEN_REPAIRS);
         assertThat(draw.session()).isNotNull();
         await().untilAsserted(() ->
                 assertThat(fixture.pool.released)
                         .as("epochs")
-                        .containsExactly(1, 1 + ResumePlan.UNHEARD_REPAIRS));
+                        .containsExactly(1, 1 + ResumePlan.UNSEEN_REPAIRS));
     }
 
     private static String text(Caller.Reply reply) {
@@ -114,10 +114,10 @@ class FaultsTest {
         CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
         fixture.awaitRetry();
         fixture.pool.remove("a");
-        fixture.jump(TIMEOUTS.spareMillis() - 1);
+        fixture.jump(TIMEOUTS.rerouteMillis() - 1);
         fixture.awaitRetry();
         assertThat(reply).isNotDone();
-        fixture.jump(ResumePlan.MAX_PAUSE_MILLIS);
+        fixture.jump(ResumePlan.MAX_BACKOFF_MILLIS);
         assertLostAfterOneToken(Caller.result(reply));
     }
 
@@ -126,12 +126,12 @@ class FaultsTest {
         ScriptedHead head = fixture.head("a", FAILS_AFTER_ONE_TOKEN);
         CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
         fixture.awaitRetry();
-        fixture.jump(TIMEOUTS.returnMillis());
+        fixture.jump(TIMEOUTS.avoidWorkerMillis());
         fixture.awaitRetry();
-        fixture.jump(TIMEOUTS.healingMillis() - TIMEOUTS.returnMillis() - 1);
+        fixture.jump(TIMEOUTS.recoveryMillis() - TIMEOUTS.avoidWorkerMillis() - 1);
         fixture.awaitRetry();
         assertThat(reply).isNotDone();
-        fixture.jump(TIMEOUTS.returnMillis());
+        fixture.jump(TIMEOUTS.avoidWorkerMillis());
         assertLostAfterOneToken(Caller.result(reply));
         assertThat(head.requests).hasSize(4);
     }
@@ -157,11 +157,11 @@ class FaultsTest {
         CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
         fixture.awaitRetry();
         fixture.pool.remove("a");
-        fixture.jump(TIMEOUTS.healingMillis() - 1);
+        fixture.jump(TIMEOUTS.recoveryMillis() - 1);
         fixture.awaitRetry();
         assertThat(reply).isNotDone();
         fixture.head("b", ScriptedHead.saying("one ", "two"));
-        fixture.jump(ResumePlan.MAX_PAUSE_MILLIS);
+        fixture.jump(ResumePlan.MAX_BACKOFF_MILLIS);
         assertThat(text(Caller.result(reply))).isEqualTo("one two");
     }
 
@@ -197,10 +197,10 @@ class FaultsTest {
         });
         CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
         fixture.awaitRetry();
-        fixture.jump(TIMEOUTS.returnMillis() - 1);
+        fixture.jump(TIMEOUTS.avoidWorkerMillis() - 1);
         fixture.awaitRetry();
         assertThat(head.requests).hasSize(1);
-        fixture.jump(ResumePlan.MAX_PAUSE_MILLIS);
+        fixture.jump(ResumePlan.MAX_BACKOFF_MILLIS);
         assertThat(text(Caller.result(reply))).isEqualTo("one two");
     }
 
@@ -213,7 +213,8 @@ class FaultsTest {
         fixture.jump(fixture.time.stretch(TIMEOUTS.firstTokenMillis()));
         assertThat(fixture.pool.draws).hasSize(1);
         fixture.time.advance(GatewayFixture.TICK);
-        fixture.advanceUntil(TIMEOUTS.spareMillis() + ResumePlan.MAX_PAUSE_MILLIS, pending::isDone);
+        fixture.advanceUntil(
+                TIMEOUTS.rerouteMillis() + ResumePlan.MAX_BACKOFF_MILLIS, pending::isDone);
         Caller.Reply reply = Caller.result(pending);
         assertThat(reply.status()).isEqualTo(503);
         assertThat(reply.json().get("error").get("message").stringValue())

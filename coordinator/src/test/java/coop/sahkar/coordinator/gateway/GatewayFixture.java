@@ -28,7 +28,7 @@ final class GatewayFixture implements AutoCloseable {
 
     /** A free loopback port and {@link #TIMEOUTS}. */
     static final GatewayOptions OPTIONS =
-            GatewayOptions.defaults().at("127.0.0.1", 0).with(TIMEOUTS);
+            GatewayOptions.defaults().withAddress("127.0.0.1", 0).withTimeouts(TIMEOUTS);
 
     /**
      * One server for all tests of a class, reset after each test. Register it as a static
@@ -100,11 +100,11 @@ final class GatewayFixture implements AutoCloseable {
         return new GatewayTimeouts(
                 defaults.firstTokenMillis(),
                 defaults.nextTokenMillis(),
-                defaults.slowReaderMillis(),
-                defaults.spareMillis(),
-                defaults.healingMillis(),
-                defaults.returnMillis(),
-                defaults.pauseMillis(),
+                defaults.slowClientMillis(),
+                defaults.rerouteMillis(),
+                defaults.recoveryMillis(),
+                defaults.avoidWorkerMillis(),
+                defaults.backoffMillis(),
                 defaults.pingMillis(),
                 defaults.headersMillis(),
                 drainMillis);
@@ -160,7 +160,7 @@ final class GatewayFixture implements AutoCloseable {
             return sent > 0 && before.getAndSet(sent) == sent;
         });
         await().until(() -> {
-            jump(time.stretch(TIMEOUTS.slowReaderMillis()) + 1);
+            jump(time.stretch(TIMEOUTS.slowClientMillis()) + 1);
             return call.cancelled.getCount() == 0;
         });
     }

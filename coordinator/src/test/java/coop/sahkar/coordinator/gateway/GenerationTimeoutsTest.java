@@ -52,15 +52,15 @@ class GenerationTimeoutsTest {
         pool.add("b", spare.endpoint());
         var entry =
                 (ApiKeyAuthenticator.Result.Accepted)
-                        pool.gate()
-                                .doorkeeper()
-                                .identify(
+                        pool.accessControl()
+                                .authenticator()
+                                .authenticate(
                                         "Bearer " + ScriptedPool.HOST_KEY,
                                         null,
                                         InetAddress.getLoopbackAddress());
         GenerateRequest request =
                 GenerateRequest.newBuilder().setModel(ScriptedPool.NAME).setPrompt("x").build();
-        runner.start(RequestRules.completed(request, 1), entry.caller(), null, client);
+        runner.start(RequestRules.withSamplingDefaults(request, 1), entry.caller(), null, client);
         assertThat(client.next().hasStarted()).isTrue();
     }
 
@@ -111,9 +111,9 @@ class GenerationTimeoutsTest {
     @Test
     void aHeadThatDoesNotAnswerAProbeIsReplaced() throws InterruptedException {
         head.frozen = true;
-        tick(HeadMonitor.FLOOR_MILLIS - requestEvent());
+        tick(HeadMonitor.MIN_SILENCE_MILLIS - requestEvent());
         time.awaitScheduled(2); // the tick and the probe's timeout
-        tick(time.stretch(HeadMonitor.ANSWER_MILLIS) - 1);
+        tick(time.stretch(HeadMonitor.PROBE_TIMEOUT_MILLIS) - 1);
         time.awaitScheduled(2);
         assertThat(pool.draws).hasSize(1);
         time.advance(Duration.ofMillis(1));
@@ -123,9 +123,9 @@ class GenerationTimeoutsTest {
     @Test
     void aClientThatReadsNothingIsDisconnectedAfterTheTimeout() throws InterruptedException {
         call().token(0, "one ");
-        time.jump(Duration.ofMillis(time.stretch(TIMEOUTS.slowReaderMillis())));
+        time.jump(Duration.ofMillis(time.stretch(TIMEOUTS.slowClientMillis())));
         assertThat(client.events).isEmpty();
-        assertThat(runner.running()).isEqualTo(1);
+        assertThat(runner.runningCount()).isEqualTo(1);
         time.advance(GatewayFixture.TICK);
         assertThat(take(client.events).getFailed().getProblem().getCode())
                 .isEqualTo(ProblemCode.PROBLEM_CODE_CANCELLED);
@@ -161,7 +161,7 @@ class GenerationTimeoutsTest {
 
     /** Requests an event and returns for how long the generation has waited for it. */
     private long requestEvent() throws InterruptedException {
-        client.run().next();
+        client.run().requestNext();
         return tick(TICK);
     }
 
@@ -197,22 +197,22 @@ class GenerationTimeoutsTest {
         }
 
         GenerationEvent next() throws InterruptedException {
-            run().next();
+            run().requestNext();
             return take(events);
         }
 
         @Override
-        public void begun(GenerationRun begun) {
+        public void onBegin(GenerationRun begun) {
             run.complete(begun);
         }
 
         @Override
-        public void event(GenerationEvent event) {
+        public void onEvent(GenerationEvent event) {
             events.add(event);
         }
 
         @Override
-        public void waiting(long millis, String why) {
+        public void onWaiting(long millis, String why) {
             waits.add(millis);
         }
     }

@@ -12,44 +12,44 @@ class HeadMonitorTest {
     @ParameterizedTest
     @CsvSource({"0, 2000", "10, 300", "70, 420", "3000, 10000"})
     void theDeadlineIsLearntFromThePauses(long pause, long deadline) {
-        watch.begun(0);
+        watch.onNewHead(0);
         if (pause > 0) {
-            watch.heard(pause, 0);
+            watch.onEvent(pause, 0);
         }
-        assertThat(watch.suspects(0, deadline - 1)).isFalse();
-        assertThat(watch.suspects(0, deadline)).isTrue();
-        assertThat(watch.suspects(0, deadline + 1)).as("it is asked once").isFalse();
+        assertThat(watch.tryStartProbe(0, deadline - 1)).isFalse();
+        assertThat(watch.tryStartProbe(0, deadline)).isTrue();
+        assertThat(watch.tryStartProbe(0, deadline + 1)).as("it is asked once").isFalse();
     }
 
     @Test
     void aReaderThatDidNotWaitIsNoReasonToSuspect() {
-        watch.begun(0);
-        watch.heard(10, 100);
-        assertThat(watch.suspects(5_000, 5_299)).isFalse();
-        assertThat(watch.suspects(5_000, 5_300)).isTrue();
+        watch.onNewHead(0);
+        watch.onEvent(10, 100);
+        assertThat(watch.tryStartProbe(5_000, 5_299)).isFalse();
+        assertThat(watch.tryStartProbe(5_000, 5_300)).isTrue();
     }
 
     @Test
     void aHeadThatAnswersIsAskedAgainLater() {
-        watch.begun(0);
-        watch.heard(10, 0);
-        assertThat(watch.suspects(0, 300)).isTrue();
-        watch.answered(320);
-        assertThat(watch.suspects(0, 919)).isFalse();
-        assertThat(watch.suspects(0, 920)).isTrue();
-        watch.answered(920);
-        watch.heard(10, 1_000);
-        assertThat(watch.deadlineMillis()).isEqualTo(300);
+        watch.onNewHead(0);
+        watch.onEvent(10, 0);
+        assertThat(watch.tryStartProbe(0, 300)).isTrue();
+        watch.onProbeSucceeded(320);
+        assertThat(watch.tryStartProbe(0, 919)).isFalse();
+        assertThat(watch.tryStartProbe(0, 920)).isTrue();
+        watch.onProbeSucceeded(920);
+        watch.onEvent(10, 1_000);
+        assertThat(watch.silenceThresholdMillis()).isEqualTo(300);
     }
 
     @Test
     void withEachHeadLostTheNextIsGivenMoreTime() {
-        assertThat(watch.answerMillis()).isEqualTo(400);
-        watch.lost();
-        assertThat(watch.answerMillis()).isEqualTo(800);
+        assertThat(watch.probeTimeoutMillis()).isEqualTo(400);
+        watch.onProbeFailed();
+        assertThat(watch.probeTimeoutMillis()).isEqualTo(800);
         for (int i = 0; i < 10; i++) {
-            watch.lost();
+            watch.onProbeFailed();
         }
-        assertThat(watch.answerMillis()).isEqualTo(6_400);
+        assertThat(watch.probeTimeoutMillis()).isEqualTo(6_400);
     }
 }

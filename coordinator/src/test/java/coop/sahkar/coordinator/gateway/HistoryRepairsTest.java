@@ -80,7 +80,7 @@ class HistoryRepairsTest {
                                                                 c.getArguments()))
                                         .collect(Collectors.joining()))
                 .collect(Collectors.joining(" "))
-                .replace(ChatReader.NO_TEXT, "NO_TEXT")
+                .replace(ChatReader.NON_TEXT_PLACEHOLDER, "NO_TEXT")
                 .replace(ToolCallHistory.NO_RESULT, "NO_RESULT")
                 .replace('\n', '+')
                 .replace('"', '\'');

@@ -50,14 +50,14 @@ class LivenessProbeTest {
     private void play(String course) {
         LivenessProbe inquiry =
                 new LivenessProbe(() -> heard, behindWork::add, behindTime::add, verdicts::add);
-        inquiry.asked();
+        inquiry.start();
         for (String step : course.isEmpty() ? List.<String>of() : List.of(course.split(" "))) {
             switch (step) {
                 case "written", "read" -> behindWork.remove().run();
                 case "time" -> behindTime.remove().run();
                 case "event" -> heard = true;
-                case "yes" -> inquiry.answered(true);
-                case "broken" -> inquiry.answered(false);
+                case "yes" -> inquiry.complete(true);
+                case "broken" -> inquiry.complete(false);
                 default -> throw new IllegalArgumentException(step);
             }
         }

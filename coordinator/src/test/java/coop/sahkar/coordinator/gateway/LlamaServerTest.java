@@ -140,7 +140,7 @@ class LlamaServerTest {
     void grammarsMayNameAllThatTheyHave() {
         String grammar =
                 "root ::= (a-1 | \"x (\" [^\\]a(]){1,3} .\n  a-1 ::= <[12]> | \"\\\"b\" | root?\n";
-        assertThat(GrammarValidator.fault(grammar)).isEmpty();
+        assertThat(GrammarValidator.findError(grammar)).isEmpty();
     }
 
     @ParameterizedTest

@@ -39,7 +39,7 @@ class PoolPageLoadTest {
     private static final int CHANGES = CAMPAIGN ? 20 : 2;
 
     /** The page asks for machines every ten seconds. */
-    private static final int CHANGES_A_QUESTION = 10_000 / PoolMonitor.LOOK_MILLIS;
+    private static final int CHANGES_A_QUESTION = 10_000 / PoolMonitor.POLL_MILLIS;
 
     /** With nothing to read for this long, the clock moves on to the next snapshot. */
     private static final int IDLE_MILLIS = 50;
@@ -52,7 +52,7 @@ class PoolPageLoadTest {
                 Selector selector = Selector.open()) {
             fixture.pool.status =
                     _ -> large.toBuilder().setRunning(looks.incrementAndGet()).build();
-            fixture.jump(PoolMonitor.LOOK_MILLIS); // the snapshot of the small pool expires
+            fixture.jump(PoolMonitor.POLL_MILLIS); // the snapshot of the small pool expires
             if (CAMPAIGN) {
                 fixture.time.resume();
             }
@@ -70,7 +70,7 @@ class PoolPageLoadTest {
             long millis = fixture.time.monotonicMillis() - begun;
             assertThat(looks.get())
                     .as("looks at the pool in %d ms", millis)
-                    .isLessThanOrEqualTo((int) (2 * (millis / PoolMonitor.LOOK_MILLIS + 2)));
+                    .isLessThanOrEqualTo((int) (2 * (millis / PoolMonitor.POLL_MILLIS + 2)));
             for (Browser browser : browsers) {
                 browser.close();
             }
@@ -113,7 +113,7 @@ class PoolPageLoadTest {
             if (ready == 0
                     && !CAMPAIGN
                     && browsers.stream().allMatch(browser -> browser.heard > 0)) {
-                fixture.jump(PoolMonitor.LOOK_MILLIS);
+                fixture.jump(PoolMonitor.POLL_MILLIS);
             }
         }
     }

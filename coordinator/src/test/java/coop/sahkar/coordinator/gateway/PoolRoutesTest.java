@@ -54,7 +54,7 @@ class PoolRoutesTest {
                 await().until(() -> snapshots(events).size() == 1);
                 assertThat(snapshots(events).getFirst().get("led").booleanValue()).isTrue();
                 fixture.pool.ready = false;
-                fixture.advanceUntil(PoolMonitor.LOOK_MILLIS, () -> snapshots(events).size() > 1);
+                fixture.advanceUntil(PoolMonitor.POLL_MILLIS, () -> snapshots(events).size() > 1);
                 assertThat(snapshots(events).get(1).get("led").booleanValue()).isFalse();
             }
         }
@@ -89,6 +89,6 @@ class PoolRoutesTest {
     }
 
     private static GatewayFixture seen(PageVisibility visitors) {
-        return new GatewayFixture(GatewayFixture.OPTIONS.withVisitors(visitors));
+        return new GatewayFixture(GatewayFixture.OPTIONS.withVisitorVisibility(visitors));
     }
 }

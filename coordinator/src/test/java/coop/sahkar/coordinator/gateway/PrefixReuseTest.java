@@ -61,7 +61,7 @@ class PrefixReuseTest {
     private void answered(int session, GenerateRequest request, String... pieces) {
         PrefixHasher trail = trail("anna", request);
         for (String piece : pieces) {
-            trail.answer(piece);
+            trail.appendOutput(piece);
         }
         conversations.put(trail, ticket(session), 0, REST_MILLIS);
     }
@@ -102,7 +102,7 @@ class PrefixReuseTest {
 
     @Test
     void ofAPromptAndItsAnswerOnlyWholeLinksCount() {
-        String link = "x".repeat(PromptPrefixHasher.LINK_BYTES);
+        String link = "x".repeat(PromptPrefixHasher.CHUNK_BYTES);
         answered(1, prompt(link.substring(2)), "x");
         assertThat(conversations.size()).as("too short to rest").isZero();
         answered(2, prompt(link), "edited away");
@@ -110,7 +110,7 @@ class PrefixReuseTest {
         answered(
                 3,
                 prompt(link.substring(1)),
-                "x" + "y".repeat(PromptPrefixHasher.LINK_BYTES) + "z");
+                "x" + "y".repeat(PromptPrefixHasher.CHUNK_BYTES) + "z");
         assertThat(conversations.take(trail("anna", prompt(link + " and on")), 1)).isNull();
         assertThat(conversations.take(trail("anna", prompt(link + link.replace('x', 'y'))), 1))
                 .isNotNull();

@@ -26,7 +26,7 @@ class ProgressEventsTest {
             // The headers go out after 0.3 s, the first progress event a second later.
             fixture.advanceUntil(1_300, () -> stream.count("sahkar.progress") > 0);
             fixture.pool.refusal = null;
-            fixture.time.advance(Duration.ofMillis(AdmissionController.LOOK_MILLIS));
+            fixture.time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
             List<String> heard = stream.allLines();
             assertThat(heard)
                     .anySatisfy(frame ->

@@ -201,18 +201,19 @@ class ResponsesTest {
         ArrayNode said = Json.object().putArray("a").add("x".repeat(100_000));
         ResponseStore.StoredResponse kept =
                 new ResponseStore.StoredResponse("me", said, Json.object());
-        int fits = (int) (GatewayLimits.MAX_KEPT_RESPONSES_BYTES / 100_010);
+        int fits = (int) (GatewayLimits.MAX_RESPONSE_STORE_BYTES / 100_010);
         for (int i = 0; i <= fits; i++) {
             store.put("id" + i, kept, 0);
         }
         assertThat(store.find("id0", "me", 0)).isNull();
         assertThat(store.find("id" + fits, "me", 0)).isNotNull();
         assertThat(store.find("id" + fits, "you", 0)).isNull();
-        assertThat(store.find("id" + fits, "me", GatewayLimits.KEPT_RESPONSE_MILLIS)).isNull();
+        assertThat(store.find("id" + fits, "me", GatewayLimits.STORED_RESPONSE_TTL_MILLIS))
+                .isNull();
         ArrayNode huge = Json.object().putArray("a").add("x".repeat(300_000));
         store.put("huge", new ResponseStore.StoredResponse("me", huge, Json.object()), 0);
         assertThat(store.find("huge", "me", 0)).isNull();
-        for (int i = 0; i <= GatewayLimits.MAX_KEPT_RESPONSES; i++) {
+        for (int i = 0; i <= GatewayLimits.MAX_STORED_RESPONSES; i++) {
             store.put(
                     "small" + i,
                     new ResponseStore.StoredResponse(

@@ -59,7 +59,7 @@ class ResumableFormatTest {
         for (List<String> other : List.of(List.of("A helper ", "works."), List.of("A w"))) {
             ResumableFormat again = format(place);
             assertThat(stream(again, other)).isEmpty();
-            assertThat(again.fault()).isNotNull().extracting(Problem::kind).isNotNull();
+            assertThat(again.error()).isNotNull().extracting(Problem::kind).isNotNull();
         }
     }
 
@@ -73,21 +73,22 @@ class ResumableFormatTest {
     /** The events of an answer that comes in these pieces, until it cannot be written on. */
     private static List<String> stream(ResumableFormat format, List<String> pieces) {
         List<HttpData> events = new ArrayList<>();
-        format.started(
+        format.onStarted(
                 Started.newBuilder()
                         .setModelId("m")
                         .setCallSyntax(CallSyntaxMessage.CALL_SYNTAX_TAGGED)
                         .setResume(ResumePoint.newBuilder().setAskedAtMillis(1_000))
                         .build());
-        events.addAll(format.opening(0));
+        events.addAll(format.startEvents(0));
         for (String piece : pieces) {
-            events.addAll(format.piece(0, Delta.newBuilder().addTokens(1).setText(piece).build()));
+            events.addAll(
+                    format.deltaEvents(0, Delta.newBuilder().addTokens(1).setText(piece).build()));
         }
-        if (format.fault() == null) {
-            events.addAll(format.ended(0, END));
+        if (format.error() == null) {
+            events.addAll(format.finishEvents(0, END));
         }
-        if (format.fault() == null) {
-            events.addAll(format.closing(END));
+        if (format.error() == null) {
+            events.addAll(format.endEvents(END));
         }
         return events.stream().map(HttpData::toStringUtf8).toList();
     }

@@ -33,17 +33,17 @@ class ResumePlanTest {
     void aFreshPlanHasNoSession() {
         assertThat(plan.session()).isNull();
         assertThat(plan.epoch()).isZero();
-        assertThat(plan.avoid(0)).isEmpty();
+        assertThat(plan.workersToAvoid(0)).isEmpty();
     }
 
     @ParameterizedTest
     @EnumSource(Problem.Kind.class)
     void onlySomeFailuresAreWorthAnotherTry(Problem.Kind kind) {
-        plan.drawn(ticket(1));
-        Decision next = plan.failed(Problem.of(kind, "it failed"), "w1", 0);
+        plan.onRoute(ticket(1));
+        Decision next = plan.onFailure(Problem.of(kind, "it failed"), "w1", 0);
         if (kind.retryable()) {
             assertThat(next).isEqualTo(new Decision.Retry(0));
-            assertThat(plan.avoid(0)).containsExactly("w1");
+            assertThat(plan.workersToAvoid(0)).containsExactly("w1");
         } else {
             assertThat(next).isEqualTo(new Decision.GiveUp(Problem.of(kind, "it failed")));
         }
@@ -52,69 +52,71 @@ class ResumePlanTest {
     @Test
     void afterAComputeFaultFullWorkersAreAwaitedAndTheModelIsNotBlamed() {
         Problem full = Problem.of(Problem.Kind.OVERLOADED, "All are full.");
-        plan.drawn(ticket(1));
-        plan.failed(ComputeFaults.of("It produced NaN."), "w1", 0);
-        assertThat(plan.noRoute(full, true, PATIENCE.spareMillis() - 1))
+        plan.onRoute(ticket(1));
+        plan.onFailure(ComputeFaults.of("It produced NaN."), "w1", 0);
+        assertThat(plan.onNoRoute(full, true, PATIENCE.rerouteMillis() - 1))
                 .isInstanceOf(Decision.Retry.class);
-        assertThat(plan.avoid(PATIENCE.healingMillis())).containsExactly("w1");
-        assertThat(plan.noRoute(full, true, PATIENCE.spareMillis()))
+        assertThat(plan.workersToAvoid(PATIENCE.recoveryMillis())).containsExactly("w1");
+        assertThat(plan.onNoRoute(full, true, PATIENCE.rerouteMillis()))
                 .isEqualTo(
-                        new Decision.GiveUp(Problems.lost("It produced NaN.").withoutRoute(full)));
+                        new Decision.GiveUp(
+                                Problems.workerLost("It produced NaN.").withoutRoute(full)));
     }
 
     @Test
     void aLossAfterAComputeFaultWaitsForThePoolToHeal() {
-        plan.drawn(ticket(1));
-        plan.failed(ComputeFaults.of("It produced NaN."), "w1", 0);
-        plan.drawn(ticket(2));
-        plan.failed(lost(), "w2", 0);
+        plan.onRoute(ticket(1));
+        plan.onFailure(ComputeFaults.of("It produced NaN."), "w1", 0);
+        plan.onRoute(ticket(2));
+        plan.onFailure(lost(), "w2", 0);
         Problem incomplete = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "Layers are missing.");
-        assertThat(plan.noRoute(incomplete, true, PATIENCE.spareMillis()))
+        assertThat(plan.onNoRoute(incomplete, true, PATIENCE.rerouteMillis()))
                 .isInstanceOf(Decision.Retry.class);
     }
 
     @Test
     void theThirdLossIsTheLast() {
         for (int epoch = 1; epoch < ResumePlan.MAX_ATTEMPTS; epoch++) {
-            plan.drawn(ticket(epoch));
-            assertThat(plan.failed(lost(), "w" + epoch, epoch)).isInstanceOf(Decision.Retry.class);
+            plan.onRoute(ticket(epoch));
+            assertThat(plan.onFailure(lost(), "w" + epoch, epoch))
+                    .isInstanceOf(Decision.Retry.class);
         }
-        plan.drawn(ticket(3));
-        assertThat(plan.failed(lost(), "w3", 3)).isEqualTo(new Decision.GiveUp(lost()));
+        plan.onRoute(ticket(3));
+        assertThat(plan.onFailure(lost(), "w3", 3)).isEqualTo(new Decision.GiveUp(lost()));
     }
 
     @ParameterizedTest
     @EnumSource(names = {"WORKER_LOST", "OVERLOADED"})
     void aWorkerThatFailsAgainAndAgainIsTriedWhileThePoolMayHeal(Problem.Kind kind) {
         Problem problem = Problem.of(kind, "not now");
-        plan.drawn(ticket(1));
-        plan.take(started());
-        plan.take(delta(7, "a", 1));
+        plan.onRoute(ticket(1));
+        plan.onEvent(started());
+        plan.onEvent(delta(7, "a", 1));
         for (int second = 0; second < 60; second++) {
-            assertThat(plan.failed(problem, "w1", 5_000 + 1_000L * second))
-                    .isEqualTo(new Decision.Retry(second < 2 ? 0 : ResumePlan.MAX_PAUSE_MILLIS));
-            plan.drawn(ticket(2 + second));
+            assertThat(plan.onFailure(problem, "w1", 5_000 + 1_000L * second))
+                    .isEqualTo(new Decision.Retry(second < 2 ? 0 : ResumePlan.MAX_BACKOFF_MILLIS));
+            plan.onRoute(ticket(2 + second));
         }
-        assertThat(plan.failed(problem, "w1", 65_000)).isEqualTo(new Decision.GiveUp(problem));
+        assertThat(plan.onFailure(problem, "w1", 65_000)).isEqualTo(new Decision.GiveUp(problem));
     }
 
     @Test
     void aRequestThatFindsOnlyFullWorkersIsGivenBackToTheQueue() {
         Problem full = Problem.of(Problem.Kind.OVERLOADED, "full");
         for (int epoch = 1; epoch < ResumePlan.MAX_ATTEMPTS; epoch++) {
-            plan.drawn(ticket(epoch));
-            assertThat(plan.failed(full, "w1", 0)).isEqualTo(new Decision.Retry(0));
+            plan.onRoute(ticket(epoch));
+            assertThat(plan.onFailure(full, "w1", 0)).isEqualTo(new Decision.Retry(0));
         }
-        plan.drawn(ticket(3));
-        assertThat(plan.failed(full, "w1", 0)).isEqualTo(new Decision.GiveUp(full));
+        plan.onRoute(ticket(3));
+        assertThat(plan.onFailure(full, "w1", 0)).isEqualTo(new Decision.GiveUp(full));
     }
 
     @Test
     void aLostWorkerMayComeBack() {
-        plan.drawn(ticket(1));
-        plan.failed(lost(), "w1", 1_000);
-        assertThat(plan.avoid(5_999)).containsExactly("w1");
-        assertThat(plan.avoid(6_000)).isEmpty();
+        plan.onRoute(ticket(1));
+        plan.onFailure(lost(), "w1", 1_000);
+        assertThat(plan.workersToAvoid(5_999)).containsExactly("w1");
+        assertThat(plan.workersToAvoid(6_000)).isEmpty();
     }
 
     /** First problem, second problem, tokens before, milliseconds since: what comes of it. */
@@ -134,14 +136,14 @@ class ResumePlanTest {
     void withoutARoute(
             Problem.Kind before, Problem.Kind noRoute, boolean tokens, long since, String outcome) {
         if (before != null) {
-            plan.drawn(ticket(1));
+            plan.onRoute(ticket(1));
             if (tokens) {
-                plan.take(started());
-                plan.take(delta(7, "a", 1));
+                plan.onEvent(started());
+                plan.onEvent(delta(7, "a", 1));
             }
-            plan.failed(Problem.of(before, "Worker w1 was lost."), "w1", 0);
+            plan.onFailure(Problem.of(before, "Worker w1 was lost."), "w1", 0);
         }
-        Decision next = plan.noRoute(Problem.of(noRoute, "Nobody holds [0, 6)."), false, since);
+        Decision next = plan.onNoRoute(Problem.of(noRoute, "Nobody holds [0, 6)."), false, since);
         if (outcome.equals("again")) {
             assertThat(next).isInstanceOf(Decision.Retry.class);
         } else {
@@ -153,54 +155,54 @@ class ResumePlanTest {
 
     @Test
     void aPoolThatHealsIsWaitedForLongerAndWhileItDoesOnly() {
-        plan.drawn(ticket(1));
-        plan.failed(lost(), "w1", 0);
+        plan.onRoute(ticket(1));
+        plan.onFailure(lost(), "w1", 0);
         Problem none = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "none");
-        assertThat(plan.noRoute(none, true, 10_000)).isInstanceOf(Decision.Retry.class);
-        assertThat(plan.noRoute(none, true, 59_999)).isInstanceOf(Decision.Retry.class);
-        assertThat(plan.noRoute(none, false, 10_000)).isInstanceOf(Decision.GiveUp.class);
-        assertThat(plan.noRoute(none, true, 60_000)).isInstanceOf(Decision.GiveUp.class);
+        assertThat(plan.onNoRoute(none, true, 10_000)).isInstanceOf(Decision.Retry.class);
+        assertThat(plan.onNoRoute(none, true, 59_999)).isInstanceOf(Decision.Retry.class);
+        assertThat(plan.onNoRoute(none, false, 10_000)).isInstanceOf(Decision.GiveUp.class);
+        assertThat(plan.onNoRoute(none, true, 60_000)).isInstanceOf(Decision.GiveUp.class);
     }
 
     @Test
     void aHeadWithoutASpareHasSpentTheTimeForFindingOne() {
-        plan.drawn(ticket(1));
-        assertThat(plan.withoutSpare(lost(), "w2", 20_000)).isEqualTo(new Decision.Retry(0));
-        assertThat(plan.headWithoutSpare()).isTrue();
-        assertThat(plan.avoid(20_000)).containsExactly("w2");
+        plan.onRoute(ticket(1));
+        assertThat(plan.onHeadFoundNoRoute(lost(), "w2", 20_000)).isEqualTo(new Decision.Retry(0));
+        assertThat(plan.headFoundNoRoute()).isTrue();
+        assertThat(plan.workersToAvoid(20_000)).containsExactly("w2");
         Problem none = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "none");
-        assertThat(plan.noRoute(none, true, 20_000)).isInstanceOf(Decision.Retry.class);
-        assertThat(plan.noRoute(none, false, 20_000)).isInstanceOf(Decision.GiveUp.class);
-        plan.drawn(ticket(2));
-        assertThat(plan.headWithoutSpare()).isFalse();
+        assertThat(plan.onNoRoute(none, true, 20_000)).isInstanceOf(Decision.Retry.class);
+        assertThat(plan.onNoRoute(none, false, 20_000)).isInstanceOf(Decision.GiveUp.class);
+        plan.onRoute(ticket(2));
+        assertThat(plan.headFoundNoRoute()).isFalse();
     }
 
     @Test
     void pausesGrowToABound() {
-        plan.drawn(ticket(1));
-        plan.failed(lost(), "w1", 0);
+        plan.onRoute(ticket(1));
+        plan.onFailure(lost(), "w1", 0);
         Problem none = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "none");
         assertThat(List.of(1, 2, 3, 4, 5, 6))
-                .map(i -> ((Decision.Retry) plan.noRoute(none, false, i)).pauseMillis())
+                .map(i -> ((Decision.Retry) plan.onNoRoute(none, false, i)).backoffMillis())
                 .containsExactly(100, 200, 400, 800, 1_000, 1_000);
     }
 
     @Test
     void anotherHeadGoesOnWhereTheFirstStopped() {
-        plan.drawn(ticket(1));
-        assertThat(plan.take(started())).isInstanceOf(EventAction.Forward.class);
-        assertThat(plan.take(delta(7, "ä", 101))).isInstanceOf(EventAction.Forward.class);
-        assertThat(plan.take(delta(8, "", 102, 103))).isInstanceOf(EventAction.Forward.class);
-        plan.failed(lost(), "w1", 0);
-        plan.drawn(ticket(2));
+        plan.onRoute(ticket(1));
+        assertThat(plan.onEvent(started())).isInstanceOf(EventAction.Forward.class);
+        assertThat(plan.onEvent(delta(7, "ä", 101))).isInstanceOf(EventAction.Forward.class);
+        assertThat(plan.onEvent(delta(8, "", 102, 103))).isInstanceOf(EventAction.Forward.class);
+        plan.onFailure(lost(), "w1", 0);
+        plan.onRoute(ticket(2));
         assertThat(plan.session()).isEqualTo(new SessionId(1, 2));
         assertThat(plan.epoch()).isEqualTo(2);
         assertThat(plan.committed()).containsExactly(101, 102, 103);
         assertThat(plan.deliveredBytes()).isEqualTo(2);
-        assertThat(plan.prefilling()).isTrue();
-        assertThat(plan.take(started())).isEqualTo(new EventAction.Drop());
-        assertThat(plan.take(delta(10, "b", 104))).isInstanceOf(EventAction.Forward.class);
-        assertThat(plan.prefilling()).isFalse();
+        assertThat(plan.isPrefilling()).isTrue();
+        assertThat(plan.onEvent(started())).isEqualTo(new EventAction.Drop());
+        assertThat(plan.onEvent(delta(10, "b", 104))).isInstanceOf(EventAction.Forward.class);
+        assertThat(plan.isPrefilling()).isFalse();
         Finished own = Finished.newBuilder().setCompletionTokens(1).build();
         assertThat(plan.finish(own).getCompletionTokens()).isEqualTo(4);
         Finished all = Finished.newBuilder().setCompletionTokens(5).build();
@@ -209,22 +211,22 @@ class ResumePlanTest {
 
     @Test
     void aRepairOfTheHeadIsTakenNoteOfAndNotToldTheReader() {
-        plan.drawn(ticket(1));
-        plan.take(started());
-        assertThat(plan.take(rerouted(3, "w1", 6))).isEqualTo(new EventAction.Drop());
+        plan.onRoute(ticket(1));
+        plan.onEvent(started());
+        assertThat(plan.onEvent(rerouted(3, "w1", 6))).isEqualTo(new EventAction.Drop());
         assertThat(plan.epoch()).isEqualTo(3);
-        assertThat(plan.nextEpoch()).isEqualTo(3 + ResumePlan.UNHEARD_REPAIRS);
-        assertThat(plan.take(rerouted(3, "w1", 6))).isInstanceOf(EventAction.Violation.class);
-        assertThat(plan.take(rerouted(4, "w1", 5))).isInstanceOf(EventAction.Violation.class);
+        assertThat(plan.nextEpoch()).isEqualTo(3 + ResumePlan.UNSEEN_REPAIRS);
+        assertThat(plan.onEvent(rerouted(3, "w1", 6))).isInstanceOf(EventAction.Violation.class);
+        assertThat(plan.onEvent(rerouted(4, "w1", 5))).isInstanceOf(EventAction.Violation.class);
     }
 
     @Test
     void headsThatGetOnCanBeLostAsOftenAsTheyAre() {
         for (int i = 0; i < 3 * ResumePlan.MAX_ATTEMPTS; i++) {
-            plan.drawn(ticket(1 + i));
-            plan.take(started());
-            plan.take(delta(7 + i, "x", i));
-            assertThat(plan.failed(lost(), "w1", i)).isEqualTo(new Decision.Retry(0));
+            plan.onRoute(ticket(1 + i));
+            plan.onEvent(started());
+            plan.onEvent(delta(7 + i, "x", i));
+            assertThat(plan.onFailure(lost(), "w1", i)).isEqualTo(new Decision.Retry(0));
         }
     }
 
@@ -243,9 +245,9 @@ class ResumePlanTest {
     @ParameterizedTest
     @CsvSource({"6, repeats", "8, skips", "0, starts over"})
     void tokensOutOfPlaceAreABreach(int position, String why) {
-        plan.drawn(ticket(1));
-        plan.take(started());
-        assertThat(plan.take(delta(position, "x", 1)))
+        plan.onRoute(ticket(1));
+        plan.onEvent(started());
+        assertThat(plan.onEvent(delta(position, "x", 1)))
                 .as(why)
                 .isInstanceOf(EventAction.Violation.class);
         assertThat(plan.committed()).isEmpty();
@@ -253,13 +255,14 @@ class ResumePlanTest {
 
     @Test
     void otherBreaches() {
-        plan.drawn(ticket(1));
-        assertThat(plan.take(delta(0, "x", 1))).isInstanceOf(EventAction.Violation.class);
-        plan.take(started());
-        assertThat(plan.take(started())).isInstanceOf(EventAction.Violation.class);
-        assertThat(plan.take(GenerationEvent.getDefaultInstance()))
+        plan.onRoute(ticket(1));
+        assertThat(plan.onEvent(delta(0, "x", 1))).isInstanceOf(EventAction.Violation.class);
+        plan.onEvent(started());
+        assertThat(plan.onEvent(started())).isInstanceOf(EventAction.Violation.class);
+        assertThat(plan.onEvent(GenerationEvent.getDefaultInstance()))
                 .isInstanceOf(EventAction.Violation.class);
-        assertThat(plan.take(delta(7, "x", new int[14]))).isInstanceOf(EventAction.Violation.class);
+        assertThat(plan.onEvent(delta(7, "x", new int[14])))
+                .isInstanceOf(EventAction.Violation.class);
     }
 
     private static Problem lost() {

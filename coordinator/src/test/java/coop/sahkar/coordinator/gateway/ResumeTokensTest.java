@@ -52,13 +52,14 @@ class ResumeTokensTest {
 
     @Test
     void whoAskedTheSameGoesOnWithTheSession() {
-        ResumeTokens.ResumeState found = marks.find(ASKED, mark("caller"), ResumeTokens.of(PLACE));
+        ResumeTokens.ResumeState found =
+                marks.decode(ASKED, mark("caller"), ResumeTokens.encode(PLACE));
         assertThat(found).isNotNull();
-        assertThat(found.mark().getSeed()).isEqualTo(7);
-        assertThat(found.place()).isEqualTo(PLACE);
+        assertThat(found.token().getSeed()).isEqualTo(7);
+        assertThat(found.position()).isEqualTo(PLACE);
         assertThat(found.resume().getHeardTokens()).isEqualTo(4);
         assertThat(found.resume().getCommittedCount()).isZero();
-        assertThat(pool.ticketOf(found.resume().getPoint().getTicket()))
+        assertThat(pool.verifyTicket(found.resume().getPoint().getTicket()))
                 .isEqualTo(ticket("caller", 3));
     }
 
@@ -66,21 +67,21 @@ class ResumeTokensTest {
     void laterTriesHaveLaterNumbersUntilItIsTooLate() {
         String mark = mark("caller");
         int before = 0;
-        for (long after : List.of(0L, 500L, 5_000L, GatewayLimits.MARK_MILLIS)) {
+        for (long after : List.of(0L, 500L, 5_000L, GatewayLimits.RESUME_TOKEN_TTL_MILLIS)) {
             time.advance(Duration.ofMillis(BEGUN + 5_000 + after - time.unixMillis()));
-            ResumeTokens.ResumeState found = marks.find(ASKED, mark, ResumeTokens.of(PLACE));
+            ResumeTokens.ResumeState found = marks.decode(ASKED, mark, ResumeTokens.encode(PLACE));
             assertThat(found).as("after %d ms", after).isNotNull();
             assertThat(found.resume().getAttempt()).isGreaterThan(before);
             before = found.resume().getAttempt();
         }
         time.advance(Duration.ofMillis(100));
-        assertThat(marks.find(ASKED, mark, ResumeTokens.of(PLACE))).isNull();
+        assertThat(marks.decode(ASKED, mark, ResumeTokens.encode(PLACE))).isNull();
     }
 
     @Test
     void otherCallersAndRequestsAndForgeriesFindNothing() throws Exception {
         String mark = mark("caller");
-        String place = ResumeTokens.of(PLACE);
+        String place = ResumeTokens.encode(PLACE);
         byte[] body = {1, 2, 3};
         byte[] another = {1, 2, 4};
         for (ResumeTokens.RawRequest asked :
@@ -88,42 +89,44 @@ class ResumeTokensTest {
                         new ResumeTokens.RawRequest("ben", true, body),
                         new ResumeTokens.RawRequest("asha", false, body),
                         new ResumeTokens.RawRequest("asha", true, another))) {
-            assertThat(marks.find(asked, mark, place)).isNull();
+            assertThat(marks.decode(asked, mark, place)).isNull();
         }
         for (String damaged : List.of("", "!", mark.substring(4), mark + "A", place)) {
-            assertThat(marks.find(ASKED, damaged, place)).as(damaged).isNull();
+            assertThat(marks.decode(ASKED, damaged, place)).as(damaged).isNull();
         }
-        assertThat(marks.find(ASKED, mark, "!")).isNull();
+        assertThat(marks.decode(ASKED, mark, "!")).isNull();
         pool.signer = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
-        assertThat(marks.find(ASKED, mark, place)).isNull();
+        assertThat(marks.decode(ASKED, mark, place)).isNull();
     }
 
     @Test
     void aCallerWhoHoldsATicketOfHisOwnCannotMakeOneForAnother() {
-        ResumeTokens.ResumeState found = marks.find(ASKED, mark("caller"), ResumeTokens.of(PLACE));
+        ResumeTokens.ResumeState found =
+                marks.decode(ASKED, mark("caller"), ResumeTokens.encode(PLACE));
         assertThat(found).isNotNull();
         StreamMark changed =
-                found.mark().toBuilder()
+                found.token().toBuilder()
                         .setCallerMark("victim")
                         .setProof(found.resume().getPoint().getTicket())
                         .build();
         String forged =
                 Base64.getUrlEncoder().withoutPadding().encodeToString(changed.toByteArray());
-        assertThat(marks.find(ASKED, forged, ResumeTokens.of(PLACE))).isNull();
+        assertThat(marks.decode(ASKED, forged, ResumeTokens.encode(PLACE))).isNull();
     }
 
     @Test
     void whatWouldNotFitIntoAHeaderIsNotWritten() {
         assertThat(mark("caller")).isNotEmpty();
-        assertThat(marks.of(ASKED, NAMES, point(ticket("caller", Limits.MAX_STAGES)))).isEmpty();
+        assertThat(marks.encode(ASKED, NAMES, point(ticket("caller", Limits.MAX_STAGES))))
+                .isEmpty();
     }
 
     private String mark(String caller) {
-        return marks.of(ASKED, NAMES, point(ticket(caller, 3)));
+        return marks.encode(ASKED, NAMES, point(ticket(caller, 3)));
     }
 
     private ResumePoint point(Ticket ticket) {
-        SealedTicket sealed = pool.seal(ticket);
+        SealedTicket sealed = pool.signTicket(ticket);
         assertThat(sealed).isNotNull();
         return ResumePoints.of(sealed, 1, BEGUN);
     }

@@ -151,7 +151,8 @@ class SamplersTest {
     @Test
     void breakersMayBeEncodedInAString() {
         for (String encoded : List.of("[\"\\n\", \"*\", \"\"]", "\"\\n\", \"*\"", "\n,*")) {
-            String fields = "\"dry_multiplier\":1,\"dry_sequence_breakers\":" + Json.text(encoded);
+            String fields =
+                    "\"dry_multiplier\":1,\"dry_sequence_breakers\":" + Json.stringNode(encoded);
             assertThat(sampling(CHAT, fields).getExtended().getDrySequenceBreakersList())
                     .containsExactly("\n", "*");
         }

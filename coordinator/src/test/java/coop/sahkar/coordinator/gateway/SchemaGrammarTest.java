@@ -150,7 +150,9 @@ class SchemaGrammarTest {
         Pattern same = same(PatternGrammar.of(pattern, 0, -1, "x").grammar());
         assertThat(same.matcher(right).matches()).as(same.pattern()).isTrue();
         assertThat(same.matcher(wrong).matches()).as(same.pattern()).isFalse();
-        grammar("{\"type\":\"string\",\"pattern\":%s}".formatted(Json.written(Json.text(pattern))));
+        grammar(
+                "{\"type\":\"string\",\"pattern\":%s}"
+                        .formatted(Json.write(Json.stringNode(pattern))));
     }
 
     @Test
@@ -162,7 +164,7 @@ class SchemaGrammarTest {
     @ParameterizedTest
     @CsvSource({"0, 300", "1, 257", "3, 1000", "256, 5000", "0, 65000"})
     void textsMayBeAsLongAsTheirSchemaSays(int least, int most) {
-        String grammar = StringFormats.ofLength("x", least, most);
+        String grammar = StringFormats.repeat("x", least, most);
         assertThat(Grammar.fault("root ::= " + grammar)).isEmpty();
         Pattern same = same(grammar);
         int nearlyMost = most - most / 256;

@@ -116,7 +116,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
                         new ApiKeyAuthenticator(log, ApiKeyFormat.hash(HOST_KEY)),
                         allowances,
                         new AccountService(log, new Random(1), time::unixMillis),
-                        () -> Optional.of(allowances.used()));
+                        () -> Optional.of(allowances.usage()));
         reset();
     }
 
@@ -168,7 +168,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public synchronized RouteResult draw(RouteQuery wish) {
+    public synchronized RouteResult select(RouteQuery wish) {
         String model = wish.model();
         Set<String> avoid = wish.avoid();
         draws.add(new Draw(model, wish.positions(), avoid, wish.session(), wish.epoch()));
@@ -194,7 +194,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     @Override
     public RouteResult repair(RepairQuery wish) {
         RouteResult answer = another(wish, wish.lost());
-        if (wish.head() == RepairQuery.HeadPolicy.SHOULD_GO) {
+        if (wish.headPolicy() == RepairQuery.HeadPolicy.PREFER_REPLACE) {
             Set<String> without = new TreeSet<>(wish.lost());
             without.add(wish.current().head().workerId());
             RouteResult elsewhere = another(wish, without);
@@ -207,7 +207,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
 
     private RouteResult another(RepairQuery wish, Set<String> avoid) {
         Ticket current = wish.current();
-        return draw(
+        return select(
                 new RouteQuery(
                         MODEL,
                         current.maxPositions(),
@@ -219,7 +219,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public AccessControl gate() {
+    public AccessControl accessControl() {
         return gate;
     }
 
@@ -239,7 +239,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public boolean gone(String workerId) {
+    public boolean isGone(String workerId) {
         return gone.contains(workerId);
     }
 
@@ -261,7 +261,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
                         Long.MAX_VALUE,
                         1);
         byte[] bytes = {1, 2, 3};
-        SealedTicket sealed = seal(ticket);
+        SealedTicket sealed = signTicket(ticket);
         return new RouteResult.Found(
                 new SignedRoute(
                         sealed == null
@@ -270,13 +270,13 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public @Nullable SealedTicket seal(Ticket ticket) {
+    public @Nullable SealedTicket signTicket(Ticket ticket) {
         KeyPair key = signer;
         return key == null ? null : Tickets.seal(ticket, "key", key.getPrivate());
     }
 
     @Override
-    public @Nullable Ticket ticketOf(SignedTicket signed) {
+    public @Nullable Ticket verifyTicket(SignedTicket signed) {
         KeyPair key = signer;
         return key != null
                         && Tickets.open(signed, _ -> key.getPublic(), time.unixMillis())
@@ -324,7 +324,7 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public boolean ready() {
+    public boolean isReady() {
         return ready;
     }
 
@@ -354,17 +354,17 @@ final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public int restingSessionMillis() {
+    public int sessionCacheMillis() {
         return restMillis;
     }
 
     @Override
-    public long goneAtMillis(String model) {
+    public long sunsetAtMillis(String model) {
         return contextLength(model) == 0 ? 0 : goneAtMillis;
     }
 
     @Override
-    public int defaultAnswerTokens() {
+    public int defaultMaxTokens() {
         return ANSWER;
     }
 }

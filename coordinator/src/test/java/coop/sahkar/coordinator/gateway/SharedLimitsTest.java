@@ -59,10 +59,12 @@ class SharedLimitsTest {
                             .withRaft("127.0.0.1", FreePort.pick())
                             .withAdvertised(List.of(address));
             Coordinator coordinator =
-                    Coordinator.start(first.isEmpty() ? options : options.joining(first), time);
+                    Coordinator.start(
+                            first.isEmpty() ? options : options.withJoinAddress(first), time);
             coordinators.add(coordinator);
             gateways.add(
-                    Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", port)));
+                    Gateway.start(
+                            coordinator, GatewayOptions.defaults().withAddress("127.0.0.1", port)));
             coordinator.announce(address);
             callers.add(new Caller(gateways.getLast().url()));
             first = first.isEmpty() ? address : first;
@@ -82,18 +84,18 @@ class SharedLimitsTest {
     void theLimitIsOneForAllAndOnlyCoordinatorsMayShareIt() {
         Coordinator first = coordinators.getFirst();
         String host = HostKey.read(folder.resolve("c0")).orElseThrow();
-        AccountService desk = first.gate().desk();
+        AccountService desk = first.accessControl().accounts();
         var operator = ((ApiKeyAuthenticator.Result.Accepted) identify(first, host)).caller();
-        desk.change(
+        desk.changePolicy(
                 operator,
                 List.of(new Setting("tiers.member.requests_per_minute", "12")),
                 List.of());
         awaitThatAllAskTheLeader();
-        String key = desk.create(operator, "asha", "", "", "").secret();
+        String key = desk.createKey(operator, "asha", "", "", "").secret();
         awaitThatAllKnowTheAccounts();
         time.pause(); // all requests fall into one rate window
         assertThat(let(key)).isEqualTo(12);
-        assertThat(coordinators.stream().filter(c -> c.gate().used().get().isPresent()))
+        assertThat(coordinators.stream().filter(c -> c.accessControl().usage().get().isPresent()))
                 .as("who counts")
                 .hasSize(1);
         aStrangerMayNot();
@@ -127,12 +129,12 @@ class SharedLimitsTest {
             await().until(() -> {
                 String id = UUID.randomUUID().toString();
                 coordinator
-                        .gate()
+                        .accessControl()
                         .allowances()
-                        .take(new QuotaRequest(id, account, 0, 0))
+                        .acquire(new QuotaRequest(id, account, 0, 0))
                         .get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
                 return coordinators.stream()
-                        .flatMap(c -> c.gate().used().get().stream())
+                        .flatMap(c -> c.accessControl().usage().get().stream())
                         .flatMap(List::stream)
                         .anyMatch(used -> used.account().equals(account));
             });
@@ -171,9 +173,9 @@ class SharedLimitsTest {
 
     private static ApiKeyAuthenticator.Result identify(Coordinator coordinator, String key) {
         return coordinator
-                .gate()
-                .doorkeeper()
-                .identify("Bearer " + key, null, InetAddress.getLoopbackAddress());
+                .accessControl()
+                .authenticator()
+                .authenticate("Bearer " + key, null, InetAddress.getLoopbackAddress());
     }
 
     private static Caller.Reply chat(Caller caller, String key) {

@@ -41,7 +41,7 @@ class SharedPrefixTest {
     }
 
     private static String mark(Caller caller, String system) {
-        return SharedPrefix.of(KEY, caller, chat(system, "Why?")).mark();
+        return SharedPrefix.of(KEY, caller, chat(system, "Why?")).cacheScope();
     }
 
     private PrefixReuse turn(Caller caller, String system, String question) {
@@ -56,16 +56,17 @@ class SharedPrefixTest {
 
     private static Ticket ticket(RouteQuery wish) {
         RouteStage stage = new RouteStage("w", "host:1", new Span(0, 6));
-        return new Ticket(new SessionId(0, 7), 1, "m@0", 6, List.of(stage), wish.mark(), 100, 9, 1);
+        return new Ticket(
+                new SessionId(0, 7), 1, "m@0", 6, List.of(stage), wish.cacheScope(), 100, 9, 1);
     }
 
     private RouteQuery after(String system) {
-        RouteQuery fresh = RouteQuery.fresh("m", 100);
+        RouteQuery fresh = RouteQuery.newSession("m", 100);
         PrefixReuse first = turn(ANNA, system, "What?");
-        RouteQuery wish = first.wish(fresh);
+        RouteQuery wish = first.applyTo(fresh);
         assertThat(wish.epoch()).isZero();
-        first.drawn(ticket(wish), 0);
-        return turn(ANNA, system, "And why?").wish(fresh);
+        first.onRoute(ticket(wish), 0);
+        return turn(ANNA, system, "And why?").applyTo(fresh);
     }
 
     @Test
@@ -90,7 +91,7 @@ class SharedPrefixTest {
         assertThat(next.epoch()).isEqualTo(1);
         assertThat(next.prefer()).extracting(PreferredStage::workerId).containsExactly("w");
         RouteQuery other =
-                turn(caller("berta", true), LONG, "Why?").wish(RouteQuery.fresh("m", 100));
+                turn(caller("berta", true), LONG, "Why?").applyTo(RouteQuery.newSession("m", 100));
         assertThat(other.epoch()).isZero();
     }
 

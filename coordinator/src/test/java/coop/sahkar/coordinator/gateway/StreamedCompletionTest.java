@@ -23,11 +23,11 @@ class StreamedCompletionTest {
                             GatewayTimeouts.DEFAULT,
                             new CompletionHeaders(null, "messages"),
                             time);
-            GenerationListener listener = answer.choice(0);
-            listener.waiting(waitedMillis, "");
+            GenerationListener listener = answer.choiceListener(0);
+            listener.onWaiting(waitedMillis, "");
             time.advance(Duration.ofMillis(silentMillis));
-            listener.waiting(waitedMillis + silentMillis, "");
-            listener.event(Problems.failedEvent(Problems.gatewayFailed(), ""));
+            listener.onWaiting(waitedMillis + silentMillis, "");
+            listener.onEvent(Problems.failedEvent(Problems.gatewayFailed(), ""));
             var response = Caller.result(answer.response().aggregate());
             assertThat(response.status().code()).isEqualTo(status);
             assertThat(response.contentUtf8().contains(": ping")).isEqualTo(pinged);

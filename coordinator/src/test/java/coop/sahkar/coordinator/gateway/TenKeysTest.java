@@ -93,19 +93,19 @@ class TenKeysTest {
     }
 
     private List<String> keys() {
-        AccountService desk = fixture.pool.gate().desk();
+        AccountService desk = fixture.pool.accessControl().accounts();
         ApiKeyAuthenticator.Result host =
                 fixture.pool
-                        .gate()
-                        .doorkeeper()
-                        .identify(
+                        .accessControl()
+                        .authenticator()
+                        .authenticate(
                                 "Bearer " + ScriptedPool.HOST_KEY,
                                 null,
                                 InetAddress.getLoopbackAddress());
         List<String> keys = new ArrayList<>();
         for (int i = 0; i < KEYS; i++) {
             keys.add(
-                    desk.create(
+                    desk.createKey(
                                     ((ApiKeyAuthenticator.Result.Accepted) host).caller(),
                                     "member-" + i,
                                     "",

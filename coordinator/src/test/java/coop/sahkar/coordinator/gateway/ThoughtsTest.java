@@ -158,14 +158,14 @@ class ThoughtsTest {
         StringBuilder said = new StringBuilder();
         for (int at = 0; at < text.length(); at += length) {
             String piece = text.substring(at, Math.min(text.length(), at + length));
-            add(reader.read(piece), thoughts, said);
+            add(reader.parse(piece), thoughts, said);
         }
         add(reader.end(), thoughts, said);
         return thoughts + "|" + said;
     }
 
     private static void add(OutputParser.Chunk more, StringBuilder thoughts, StringBuilder said) {
-        thoughts.append(more.thought());
+        thoughts.append(more.reasoning());
         for (CallReader.Part part : more.parts()) {
             said.append(
                     switch (part) {

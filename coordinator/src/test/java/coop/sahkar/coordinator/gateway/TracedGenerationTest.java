@@ -86,12 +86,12 @@ class TracedGenerationTest {
 
     @Test
     void aReaderWhoHangsUpCancels() {
-        traced.abandoned();
+        traced.onAbandoned();
         assertThat(text(ended.getFirst(), "error.type")).isEqualTo("cancelled");
     }
 
     private void say(GenerationEvent event) {
-        traced.event(event);
+        traced.onEvent(event);
     }
 
     private static String text(SpanData span, String key) {
@@ -105,15 +105,15 @@ class TracedGenerationTest {
 
     private final class Reader implements GenerationListener {
         @Override
-        public void begun(GenerationRun run) {}
+        public void onBegin(GenerationRun run) {}
 
         @Override
-        public void event(GenerationEvent event) {
+        public void onEvent(GenerationEvent event) {
             passed.add(event);
         }
 
         @Override
-        public void waiting(long millis, String why) {}
+        public void onWaiting(long millis, String why) {}
     }
 
     private final class Ended implements SpanProcessor {

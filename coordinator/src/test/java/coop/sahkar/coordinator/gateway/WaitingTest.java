@@ -113,7 +113,7 @@ class WaitingTest {
                     .startsWith("All workers are busy, and the queue");
             fresh.head("a", ScriptedHead.saying("fine"));
             fresh.pool.refusal = null;
-            fresh.time.advance(Duration.ofMillis(AdmissionController.LOOK_MILLIS));
+            fresh.time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
             assertThat(Caller.result(waits).body()).as("the one accepted").contains("fine");
         }
     }
@@ -203,6 +203,6 @@ class WaitingTest {
 
     /** Advances the clock to the next search for free capacity. */
     private void pollQueue() {
-        fixture.time.advance(Duration.ofMillis(AdmissionController.LOOK_MILLIS));
+        fixture.time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
     }
 }

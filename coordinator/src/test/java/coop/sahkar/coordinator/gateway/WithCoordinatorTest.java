@@ -25,7 +25,7 @@ class WithCoordinatorTest {
 
     @Test
     void bothInterfacesOfAnEmptyPoolAnswer() {
-        GatewayOptions options = GatewayOptions.defaults().at("127.0.0.1", 0);
+        GatewayOptions options = GatewayOptions.defaults().withAddress("127.0.0.1", 0);
         try (Coordinator coordinator =
                         Coordinator.start(
                                 CoordinatorOptions.single("c1", data), TestDefaults.TIME);
@@ -40,7 +40,7 @@ class WithCoordinatorTest {
                     .contains("sahkar_coordinator_leads 1.0")
                     .containsPattern("sahkar_disk_free_bytes [1-9]");
             asksOverGrpc(gateway);
-            GatewayOptions taken = options.at("127.0.0.1", gateway.port());
+            GatewayOptions taken = options.withAddress("127.0.0.1", gateway.port());
             assertThatThrownBy(() -> Gateway.start(coordinator, taken))
                     .isInstanceOf(GatewayException.class)
                     .hasMessageContaining("cannot listen on 127.0.0.1:" + gateway.port());
@@ -56,7 +56,12 @@ class WithCoordinatorTest {
             host = HostKey.read(data).orElseThrow();
             ApiKeyAuthenticator.Result.Accepted operator =
                     (ApiKeyAuthenticator.Result.Accepted) identify(coordinator, host);
-            key = coordinator.gate().desk().create(operator.caller(), "asha", "", "", "").secret();
+            key =
+                    coordinator
+                            .accessControl()
+                            .accounts()
+                            .createKey(operator.caller(), "asha", "", "", "")
+                            .secret();
         }
         try (Coordinator coordinator =
                 Coordinator.start(CoordinatorOptions.single("c1", data), TestDefaults.TIME)) {
@@ -70,9 +75,9 @@ class WithCoordinatorTest {
 
     private static ApiKeyAuthenticator.Result identify(Coordinator coordinator, String key) {
         return coordinator
-                .gate()
-                .doorkeeper()
-                .identify("Bearer " + key, null, InetAddress.getLoopbackAddress());
+                .accessControl()
+                .authenticator()
+                .authenticate("Bearer " + key, null, InetAddress.getLoopbackAddress());
     }
 
     private static void asksOverGrpc(Gateway gateway) {

@@ -25,8 +25,8 @@ class AccountWindowTest {
         }
         LimitDecision.Refused refused = refused(take(window, tier, 10));
         assertThat(refused.limit()).isEqualTo(Limit.REQUESTS_PER_MINUTE);
-        assertThat(refused.retryMillis()).isBetween(57_000L, 57_500L);
-        millis += refused.retryMillis() - 1;
+        assertThat(refused.retryAfterMillis()).isBetween(57_000L, 57_500L);
+        millis += refused.retryAfterMillis() - 1;
         assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Refused.class);
         millis += 1;
         assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
@@ -53,7 +53,7 @@ class AccountWindowTest {
         AccountWindow window = window();
         assertThat(take(window, tier, 400)).isInstanceOf(LimitDecision.Granted.class);
         LimitDecision.Refused refused = refused(take(window, tier, 400));
-        millis += refused.retryMillis();
+        millis += refused.retryAfterMillis();
         assertThat(take(window, tier, 400)).isInstanceOf(LimitDecision.Granted.class);
     }
 
@@ -65,11 +65,12 @@ class AccountWindowTest {
         window.settle(new Settlement("1", "a", true, 60), now());
         LimitDecision.Refused refused = refused(take(window, tier, 50));
         assertThat(refused.limit()).isEqualTo(Limit.TOKENS_PER_DAY);
-        assertThat(refused.retryMillis()).isEqualTo(DAY - 1_234);
+        assertThat(refused.retryAfterMillis()).isEqualTo(DAY - 1_234);
         AccountWindow later = window;
         ClockReading yesterday = new ClockReading(millis + 10, millis - DAY);
-        assertThat(later.take(wish(50), tier, yesterday)).isInstanceOf(LimitDecision.Refused.class);
-        millis += refused.retryMillis();
+        assertThat(later.acquire(wish(50), tier, yesterday))
+                .isInstanceOf(LimitDecision.Refused.class);
+        millis += refused.retryAfterMillis();
         assertThat(take(window, tier, 50)).isInstanceOf(LimitDecision.Granted.class);
         assertThat(window.tokensToday(now())).as("settled").isZero();
         window.settle(new Settlement("4", "a", true, 50), now());
@@ -80,8 +81,8 @@ class AccountWindowTest {
     void whatWasWrittenDownOfTheDayCounts() {
         Tier tier = new Tier("t", 0, 0, 100, 0, 0);
         AccountWindow window = window();
-        window.atLeast(90, now());
-        window.atLeast(40, now());
+        window.raiseDayUsageTo(90, now());
+        window.raiseDayUsageTo(40, now());
         assertThat(take(window, tier, 20)).isInstanceOf(LimitDecision.Refused.class);
         assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
     }
@@ -95,7 +96,7 @@ class AccountWindowTest {
         assertThat(refused(take(window, tier, 1)).limit()).isEqualTo(Limit.CONCURRENT_SESSIONS);
         window.settle(new Settlement("1", "a", true, 1), now());
         assertThat(take(window, tier, 1)).isInstanceOf(LimitDecision.Granted.class);
-        millis += AccountWindow.SESSION_MILLIS;
+        millis += AccountWindow.RESERVATION_TTL_MILLIS;
         assertThat(window.sessions(now())).isZero();
         assertThat(take(window, tier, 1)).isInstanceOf(LimitDecision.Granted.class);
     }
@@ -106,7 +107,7 @@ class AccountWindowTest {
         AccountWindow window = window();
         take(window, tier, 10);
         window.settle(new Settlement("1", "a", false, 0), now());
-        assertThat(window.idle(now())).isTrue();
+        assertThat(window.isIdle(now())).isTrue();
         assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
     }
 
@@ -123,8 +124,8 @@ class AccountWindowTest {
     void theSameRequestAskedTwiceIsTakenOnce() {
         Tier tier = new Tier("t", 5, 100, 0, 0, 0);
         AccountWindow window = window();
-        window.take(new QuotaRequest("same", "a", 1, 10), tier, now());
-        LimitDecision again = window.take(new QuotaRequest("same", "a", 1, 10), tier, now());
+        window.acquire(new QuotaRequest("same", "a", 1, 10), tier, now());
+        LimitDecision again = window.acquire(new QuotaRequest("same", "a", 1, 10), tier, now());
         assertThat(again.requests().remaining()).isEqualTo(4);
         assertThat(again.tokens().remaining()).isEqualTo(90);
     }
@@ -159,7 +160,7 @@ class AccountWindowTest {
     }
 
     private LimitDecision take(AccountWindow window, Tier tier, long tokens) {
-        return window.take(wish(tokens), tier, now());
+        return window.acquire(wish(tokens), tier, now());
     }
 
     private QuotaRequest wish(long tokens) {

@@ -43,8 +43,8 @@ class DailyUsageWriterTest {
         use(first, "acct-1", 70);
         use(first, "192.0.2.9", 70);
         DailyUsageWriter loop = new DailyUsageWriter(log, first, new ManualTime());
-        loop.note();
-        loop.note();
+        loop.flush();
+        loop.flush();
         assertThat(log.state().accounts().dayUsage().tokens()).containsOnlyKeys("acct-1");
 
         LocalAccountLimiter second = counting();
@@ -61,7 +61,7 @@ class DailyUsageWriterTest {
         use(counted, "acct-1", 70);
         log.leader = "c2";
         DailyUsageWriter loop = new DailyUsageWriter(log, counted, new ManualTime());
-        loop.note();
+        loop.flush();
         assertThat(log.state().accounts().dayUsage().tokens()).isEmpty();
         log.leader = "c1";
         loop.close();

@@ -27,7 +27,8 @@ class PoolAccountLimiterTest {
                     own,
                     new PoolAccountLimiter.LeaderClient() {
                         @Override
-                        public CompletableFuture<Optional<LimitDecision>> take(QuotaRequest wish) {
+                        public CompletableFuture<Optional<LimitDecision>> acquire(
+                                QuotaRequest wish) {
                             told.add("take " + wish.id());
                             return CompletableFuture.completedFuture(leaderSays);
                         }
@@ -77,10 +78,10 @@ class PoolAccountLimiterTest {
         assertThat(take()).isInstanceOf(LimitDecision.Refused.class);
         log.leader = "c1"; // and it is ours
         assertThat(take()).isInstanceOf(LimitDecision.Refused.class);
-        assertThat(own.used().getFirst().requestsThisMinute()).isEqualTo(2);
+        assertThat(own.usage().getFirst().requestsThisMinute()).isEqualTo(2);
     }
 
     private LimitDecision take() {
-        return allowances.take(new QuotaRequest(Integer.toString(++lastId), "a", 1, 5)).join();
+        return allowances.acquire(new QuotaRequest(Integer.toString(++lastId), "a", 1, 5)).join();
     }
 }

@@ -20,148 +20,149 @@ class LeaseTableTest {
 
     @Test
     void awaitsWorkersForOneLeaseAfterTheStart() {
-        assertThat(at(1000 + LEASE - 1).standing()).isEqualTo(State.AWAITED);
-        assertThat(at(1000 + LEASE).standing()).isEqualTo(State.GONE);
+        assertThat(at(1000 + LEASE - 1).state()).isEqualTo(State.AWAITED);
+        assertThat(at(1000 + LEASE).state()).isEqualTo(State.GONE);
     }
 
     @Test
     void aWorkerIsHereWhileItReportsAndGoneWhenItsLeaseRunsOut() {
         long stream = table.attached("w", 2000);
-        assertThat(at(2000 + LEASE - 1).standing()).isEqualTo(State.HERE);
-        assertThat(table.reported("w", stream, 1, List.of(serving()), 5000)).isTrue();
-        assertThat(table.reported("w", stream, 1, List.of(serving()), 5001)).isFalse();
+        assertThat(at(2000 + LEASE - 1).state()).isEqualTo(State.CONNECTED);
+        assertThat(table.onReport("w", stream, 1, List.of(serving()), 5000)).isTrue();
+        assertThat(table.onReport("w", stream, 1, List.of(serving()), 5001)).isFalse();
         assertThat(at(5001 + LEASE - 1).shards()).containsExactly(serving());
-        assertThat(at(5001 + LEASE).standing()).isEqualTo(State.GONE);
+        assertThat(at(5001 + LEASE).state()).isEqualTo(State.GONE);
         assertThat(at(5001 + LEASE).shards()).isEmpty();
     }
 
     @Test
     void theTimeoutFactorStretchesOnlyTheLeaseOfAnAttachedWorker() {
         LeaseTable stretched = new LeaseTable(0, 100);
-        LongFunction<State> at = now -> stretched.presence("w", LEASE, GRACE, now).standing();
+        LongFunction<State> at = now -> stretched.presence("w", LEASE, GRACE, now).state();
         assertThat(at.apply(LEASE - 1)).isEqualTo(State.AWAITED);
         assertThat(at.apply(LEASE)).isEqualTo(State.GONE);
         stretched.attached("w", LEASE);
-        assertThat(at.apply(101L * LEASE - 1)).isEqualTo(State.HERE);
+        assertThat(at.apply(101L * LEASE - 1)).isEqualTo(State.CONNECTED);
         assertThat(at.apply(101L * LEASE)).isEqualTo(State.GONE);
         long now = 102L * LEASE;
-        stretched.ended("w", stretched.attached("w", now), now);
-        assertThat(at.apply(now + GRACE - 1)).isEqualTo(State.BROKEN_OFF);
+        stretched.onStreamClosed("w", stretched.attached("w", now), now);
+        assertThat(at.apply(now + GRACE - 1)).isEqualTo(State.DISCONNECTED);
         assertThat(at.apply(now + GRACE)).isEqualTo(State.GONE);
     }
 
     @Test
     void aBrokenStreamIsNoticedAtOnceAndForgivenForAMoment() {
         long stream = table.attached("w", 2000);
-        table.reported("w", stream, 1, List.of(serving()), 2000);
-        table.ended("w", stream, 2500);
-        assertThat(at(2500).standing()).isEqualTo(State.BROKEN_OFF);
+        table.onReport("w", stream, 1, List.of(serving()), 2000);
+        table.onStreamClosed("w", stream, 2500);
+        assertThat(at(2500).state()).isEqualTo(State.DISCONNECTED);
         assertThat(at(2500).shards()).isEmpty();
-        assertThat(at(2500 + GRACE).standing()).isEqualTo(State.GONE);
+        assertThat(at(2500 + GRACE).state()).isEqualTo(State.GONE);
         table.attached("w", 9000);
-        assertThat(at(9000).standing()).isEqualTo(State.HERE);
+        assertThat(at(9000).state()).isEqualTo(State.CONNECTED);
     }
 
     @Test
     void aLeavingWorkerLosesItsPlaceAndIsGoneWithItsStream() {
         long stream = table.attached("w", 2000);
-        table.reported("w", stream, 1, List.of(serving()), 2000);
-        table.left("w", stream);
-        assertThat(at(2000).standing()).isEqualTo(State.LEAVING);
-        assertThat(at(2000).keepsItsPlace()).isFalse();
-        assertThat(table.reported("w", stream, 1, List.of(serving()), 2100)).isTrue();
+        table.onReport("w", stream, 1, List.of(serving()), 2000);
+        table.onLeaving("w", stream);
+        assertThat(at(2000).state()).isEqualTo(State.LEAVING);
+        assertThat(at(2000).keepsAssignment()).isFalse();
+        assertThat(table.onReport("w", stream, 1, List.of(serving()), 2100)).isTrue();
         assertThat(at(2100).shards()).containsExactly(serving());
-        table.ended("w", stream, 2200);
-        assertThat(at(2200).standing()).isEqualTo(State.GONE);
+        table.onStreamClosed("w", stream, 2200);
+        assertThat(at(2200).state()).isEqualTo(State.GONE);
         assertThat(at(2200).shards()).isEmpty();
     }
 
     @Test
     void whatThePoolHasForgottenIsForgottenUnlessItIsAttaching() {
-        table.ended("w", table.attached("w", 2000), 2000);
+        table.onStreamClosed("w", table.attached("w", 2000), 2000);
         table.attached("new", 2000);
         assertThat(table.presence(List.of(), LEASE, GRACE, 2000)).isEmpty();
-        assertThat(at(2000).standing()).as("as one never heard of").isEqualTo(State.AWAITED);
+        assertThat(at(2000).state()).as("as one never heard of").isEqualTo(State.AWAITED);
         assertThat(table.presence(List.of("new"), LEASE, GRACE, 2000).values())
-                .extracting(WorkerPresence::standing)
-                .containsExactly(State.HERE);
+                .extracting(WorkerPresence::state)
+                .containsExactly(State.CONNECTED);
     }
 
     @Test
     void theEndOfAnOldStreamDoesNotHurtANewOne() {
         long old = table.attached("w", 2000);
         long fresh = table.attached("w", 2100);
-        table.ended("w", old, 2200);
-        table.left("w", old);
-        assertThat(table.reported("w", old, 9, List.of(serving()), 2300)).isFalse();
-        assertThat(at(2300).standing()).isEqualTo(State.HERE);
+        table.onStreamClosed("w", old, 2200);
+        table.onLeaving("w", old);
+        assertThat(table.onReport("w", old, 9, List.of(serving()), 2300)).isFalse();
+        assertThat(at(2300).state()).isEqualTo(State.CONNECTED);
         assertThat(at(2300).shards()).isEmpty();
-        assertThat(table.reported("w", fresh, 1, List.of(serving()), 2400)).isTrue();
+        assertThat(table.onReport("w", fresh, 1, List.of(serving()), 2400)).isTrue();
     }
 
     @Test
     void countsSessionsUntilAReportMustShowThem() {
         long stream = table.attached("w", 2000);
-        table.drawn(ticket(1, 1, 100), 2000);
-        table.drawn(ticket(2, 1, 50), 2200);
+        table.onRouted(ticket(1, 1, 100), 2000);
+        table.onRouted(ticket(2, 1, 50), 2200);
         assertThat(unreported(2200)).isEqualTo(new UnreportedLoad(2, 150));
-        table.reported("w", stream, 1, List.of(serving()), 2000 + Reservations.SETTLE_MILLIS);
+        table.onReport("w", stream, 1, List.of(serving()), 2000 + Reservations.REPORT_LAG_MILLIS);
         assertThat(unreported(2300))
                 .as("the second may not be in it")
                 .isEqualTo(new UnreportedLoad(1, 50));
-        table.reported("w", stream, 1, List.of(serving()), 3300);
+        table.onReport("w", stream, 1, List.of(serving()), 3300);
         assertThat(unreported(3300)).isEqualTo(UnreportedLoad.NONE);
     }
 
     @Test
     void aSessionThatEndsBeforeTheNextReportTakesNoRoomAnyMore() {
         long stream = table.attached("w", 2000);
-        table.drawn(ticket(1, 1, 100), 2000);
-        table.drawn(ticket(2, 1, 50), 2000);
-        table.released(ticket(1, 1, 100));
+        table.onRouted(ticket(1, 1, 100), 2000);
+        table.onRouted(ticket(2, 1, 50), 2000);
+        table.onReleased(ticket(1, 1, 100));
         assertThat(unreported(2000)).isEqualTo(new UnreportedLoad(1, 50));
-        table.reported("w", stream, 1, List.of(serving()), 3000);
-        table.released(ticket(2, 1, 50));
+        table.onReport("w", stream, 1, List.of(serving()), 3000);
+        table.onReleased(ticket(2, 1, 50));
         assertThat(unreported(3000))
                 .as("the report still counts it")
                 .isEqualTo(new UnreportedLoad(-1, -50));
-        table.reported("w", stream, 1, List.of(serving()), 4000);
+        table.onReport("w", stream, 1, List.of(serving()), 4000);
         assertThat(unreported(4000)).isEqualTo(UnreportedLoad.NONE);
     }
 
     @Test
     void theEndOfAnOldRouteLeavesTheNewOneItsRoom() {
         table.attached("w", 2000);
-        table.drawn(ticket(1, 1, 100), 2000);
-        table.drawn(ticket(1, 2, 100), 2100);
-        table.released(ticket(1, 1, 100));
+        table.onRouted(ticket(1, 1, 100), 2000);
+        table.onRouted(ticket(1, 2, 100), 2100);
+        table.onReleased(ticket(1, 1, 100));
         assertThat(unreported(2100)).isEqualTo(new UnreportedLoad(1, 100));
-        assertThat(table.held("w", new SessionId(1, 1), serving().key())).isEqualTo(100);
-        table.released(ticket(1, 2, 100));
-        assertThat(table.held("w", new SessionId(1, 1), serving().key())).isZero();
+        assertThat(table.reservedPositions("w", new SessionId(1, 1), serving().key()))
+                .isEqualTo(100);
+        table.onReleased(ticket(1, 2, 100));
+        assertThat(table.reservedPositions("w", new SessionId(1, 1), serving().key())).isZero();
     }
 
     @Test
     void knowsWhoHoldsAModel() {
         long stream = table.attached("w", 2000);
         table.attached("v", 2000);
-        table.reported("w", stream, 1, List.of(serving()), 2000);
+        table.onReport("w", stream, 1, List.of(serving()), 2000);
         assertThat(table.holders("m", LEASE, GRACE, 2000)).containsOnlyKeys("w");
-        table.reported("w", stream, 2, List.of(), 2100);
+        table.onReport("w", stream, 2, List.of(), 2100);
         assertThat(table.holders("m", LEASE, GRACE, 2100)).isEmpty();
-        table.reported("w", stream, 3, List.of(serving()), 2200);
-        table.ended("w", stream, 2300);
+        table.onReport("w", stream, 3, List.of(serving()), 2200);
+        table.onStreamClosed("w", stream, 2300);
         assertThat(table.holders("m", LEASE, GRACE, 2300)).isEmpty();
     }
 
     @Test
     void aDraftModelThatGuessesNeedsNoSourcesAnyMoreAndSoIsNews() {
         long stream = table.attached("w", 2000);
-        assertThat(table.reported("w", stream, 1, List.of(serving()), 2000)).isTrue();
-        assertThat(table.reported("w", stream, 1, List.of(beside("", "no room")), 2100)).isFalse();
-        assertThat(table.reported("w", stream, 1, List.of(beside("d", "")), 2200)).isTrue();
-        assertThat(table.reported("w", stream, 1, List.of(beside("d", "")), 2300)).isFalse();
-        assertThat(table.reported("w", stream, 1, List.of(serving()), 2400)).isTrue();
+        assertThat(table.onReport("w", stream, 1, List.of(serving()), 2000)).isTrue();
+        assertThat(table.onReport("w", stream, 1, List.of(beside("", "no room")), 2100)).isFalse();
+        assertThat(table.onReport("w", stream, 1, List.of(beside("d", "")), 2200)).isTrue();
+        assertThat(table.onReport("w", stream, 1, List.of(beside("d", "")), 2300)).isFalse();
+        assertThat(table.onReport("w", stream, 1, List.of(serving()), 2400)).isTrue();
     }
 
     private UnreportedLoad unreported(long nowMillis) {
@@ -185,7 +186,7 @@ class LeaseTableTest {
     void aRouteThatGoesOverToAnotherWorkerFreesTheOneBefore() {
         table.attached("w", 2000);
         Ticket first = ticket(1, 1, 100);
-        table.drawn(first, 2000);
+        table.onRouted(first, 2000);
         Ticket elsewhere =
                 new Ticket(
                         first.session(),
@@ -197,10 +198,10 @@ class LeaseTableTest {
                         100,
                         Long.MAX_VALUE,
                         1);
-        table.rerouted(first, elsewhere, 2100);
+        table.onRerouted(first, elsewhere, 2100);
         assertThat(unreported(2100)).isEqualTo(UnreportedLoad.NONE);
-        table.rerouted(elsewhere, ticket(1, 3, 100), 2200);
-        table.rerouted(ticket(1, 3, 100), ticket(1, 4, 100), 2200);
+        table.onRerouted(elsewhere, ticket(1, 3, 100), 2200);
+        table.onRerouted(ticket(1, 3, 100), ticket(1, 4, 100), 2200);
         assertThat(unreported(2200)).as("kept stages").isEqualTo(new UnreportedLoad(1, 100));
     }
 
@@ -224,9 +225,9 @@ class LeaseTableTest {
                 s.queuedRows(),
                 s.decodeMicros(),
                 s.rowsComputed(),
-                s.pace(),
-                s.mending(),
-                s.resting(),
+                s.timings(),
+                s.repairStats(),
+                s.prefixCache(),
                 new ShardStatus.Draft(draftModel, problem));
     }
 

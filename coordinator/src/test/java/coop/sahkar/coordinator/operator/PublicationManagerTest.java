@@ -29,12 +29,12 @@ class PublicationManagerTest {
         final AtomicInteger offered = new AtomicInteger();
 
         @Override
-        public List<Map<String, Object>> findings() {
+        public List<Map<String, Object>> diagnose() {
             return List.of();
         }
 
         @Override
-        public List<String> files() {
+        public List<String> publishableFiles() {
             return List.of();
         }
 
@@ -46,8 +46,8 @@ class PublicationManagerTest {
             }
             reading.incrementAndGet();
             try {
-                news.note("It takes 1 GB.");
-                news.read(3, 10);
+                news.onNotice("It takes 1 GB.");
+                news.onProgress(3, 10);
                 mayEnd.acquire();
             } finally {
                 reading.decrementAndGet();
@@ -74,7 +74,7 @@ class PublicationManagerTest {
 
     @Test
     void aModelIsReadAndThenOfferedUntilWorkersServeIt() {
-        String id = publications.begin("large").id();
+        String id = publications.start("large").id();
         await().until(() -> now(id).doneBytes() == 3);
         assertThat(now(id).step()).isEqualTo(Step.READING);
         assertThat(now(id).notes()).containsExactly("It takes 1 GB.");
@@ -90,10 +90,10 @@ class PublicationManagerTest {
 
     @Test
     void oneIsReadAtATimeAndAnyCanBeStopped() {
-        String first = publications.begin("first").id();
+        String first = publications.start("first").id();
         awaitStep(first, Step.READING);
-        String second = publications.begin("second").id();
-        String third = publications.begin("third").id();
+        String second = publications.start("second").id();
+        String third = publications.start("third").id();
         assertThat(publications.stop(second).step()).isEqualTo(Step.STOPPED);
         assertThat(now(third).step()).isEqualTo(Step.WAITING);
         publications.stop(first);
@@ -107,10 +107,10 @@ class PublicationManagerTest {
 
     @Test
     void whyAModelIsNotPublishedIsSaid() {
-        String nonsense = publications.begin("nonsense").id();
+        String nonsense = publications.start("nonsense").id();
         awaitStep(nonsense, Step.FAILED);
         assertThat(now(nonsense).problem()).isEqualTo("There is no such model.");
-        String withdrawn = publications.begin("withdrawn").id();
+        String withdrawn = publications.start("withdrawn").id();
         ready = Optional.empty();
         machine.mayEnd.release();
         awaitStep(withdrawn, Step.FAILED);
@@ -119,14 +119,14 @@ class PublicationManagerTest {
 
     @Test
     void whatIsOverIsForgottenAndWhatIsNotIsBounded() {
-        for (int i = 0; i < PublicationManager.KEPT + 2; i++) {
-            awaitStep(publications.begin("nonsense").id(), Step.FAILED);
+        for (int i = 0; i < PublicationManager.MAX_HISTORY + 2; i++) {
+            awaitStep(publications.start("nonsense").id(), Step.FAILED);
         }
-        assertThat(publications.all()).hasSize(PublicationManager.KEPT);
-        for (int i = 0; i < PublicationManager.MOST; i++) {
-            publications.begin("large");
+        assertThat(publications.all()).hasSize(PublicationManager.MAX_HISTORY);
+        for (int i = 0; i < PublicationManager.MAX_ACTIVE; i++) {
+            publications.start("large");
         }
-        assertThatThrownBy(() -> publications.begin("one more"))
+        assertThatThrownBy(() -> publications.start("one more"))
                 .hasMessageContaining("published already");
     }
 

@@ -11,19 +11,19 @@ class ActivityHistoryTest {
     @Test
     void countsGrowIntoMinutesAndHours() {
         ActivityHistory activity = new ActivityHistory();
-        activity.look(1_000, 2, 20, 0);
-        activity.look(1_000, 3, 50, 4);
-        activity.look(1_000, 3, 50, 1);
-        activity.look(1_002, 10, 100, 0);
-        assertThat(activity.hour())
+        activity.sample(1_000, 2, 20, 0);
+        activity.sample(1_000, 3, 50, 4);
+        activity.sample(1_000, 3, 50, 1);
+        activity.sample(1_002, 10, 100, 0);
+        assertThat(activity.lastHour())
                 .hasSize(60)
                 .endsWith(new Bucket(3, 50, 4), NOTHING, new Bucket(7, 50, 0));
-        assertThat(activity.day()).hasSize(24).endsWith(NOTHING, new Bucket(10, 100, 4));
-        activity.look(1_002 + 60, 10, 100, 0);
-        assertThat(activity.hour()).containsOnly(NOTHING);
-        assertThat(activity.day()).endsWith(new Bucket(10, 100, 4), NOTHING);
-        activity.look(1_002 + 10 * ActivityHistory.DAY, 11, 101, 0);
-        assertThat(activity.day())
+        assertThat(activity.lastDay()).hasSize(24).endsWith(NOTHING, new Bucket(10, 100, 4));
+        activity.sample(1_002 + 60, 10, 100, 0);
+        assertThat(activity.lastHour()).containsOnly(NOTHING);
+        assertThat(activity.lastDay()).endsWith(new Bucket(10, 100, 4), NOTHING);
+        activity.sample(1_002 + 10 * ActivityHistory.MINUTES_PER_DAY, 11, 101, 0);
+        assertThat(activity.lastDay())
                 .endsWith(NOTHING, new Bucket(1, 1, 0))
                 .containsOnlyOnce(new Bucket(1, 1, 0));
     }
@@ -31,8 +31,8 @@ class ActivityHistoryTest {
     @Test
     void aClockThatGoesBackLosesNothing() {
         ActivityHistory activity = new ActivityHistory();
-        activity.look(1_000, 1, 1, 0);
-        activity.look(900, 2, 2, 0);
-        assertThat(activity.hour()).endsWith(new Bucket(2, 2, 0));
+        activity.sample(1_000, 1, 1, 0);
+        activity.sample(900, 2, 2, 0);
+        assertThat(activity.lastHour()).endsWith(new Bucket(2, 2, 0));
     }
 }

@@ -21,11 +21,11 @@ class PoolEventLogTest {
 
     @Test
     void whoComesAndGoesIsTold() {
-        diary.look(pool(worker("a").setPresent(true)), 1_000);
+        diary.update(pool(worker("a").setPresent(true)), 1_000);
         assertThat(diary.events()).as("who was there before").isEmpty();
-        diary.look(pool(worker("a").setLeaving(true), worker("b").setPresent(true)), 2_000);
+        diary.update(pool(worker("a").setLeaving(true), worker("b").setPresent(true)), 2_000);
         assertThat(diary.sinceMillis("a")).isEqualTo(1_000);
-        diary.look(pool(worker("a"), worker("b").setExcluded("wrong")), 3_000);
+        diary.update(pool(worker("a"), worker("b").setExcluded("wrong")), 3_000);
         assertThat(diary.events())
                 .containsExactlyInAnyOrder(
                         new Event(2_000, EventType.JOINED, List.of("b"), 1),
@@ -37,37 +37,37 @@ class PoolEventLogTest {
 
     @Test
     void aCrowdIsOneEventAndOldOnesAreForgotten() {
-        diary.look(pool(), 0);
+        diary.update(pool(), 0);
         WorkerStatus.Builder[] crowd =
                 IntStream.range(0, 10_000)
                         .mapToObj(i -> worker("w" + i).setPresent(true))
                         .toArray(WorkerStatus.Builder[]::new);
-        diary.look(pool(crowd), 1);
+        diary.update(pool(crowd), 1);
         assertThat(diary.events())
                 .containsExactly(new Event(1, EventType.JOINED, List.of(), 10_000));
-        for (int i = 0; i < PoolEventLog.MOST_EVENTS; i++) {
-            diary.look(pool(), 2 + 2 * i);
-            diary.look(pool(worker("a").setPresent(true)), 3 + 2 * i);
+        for (int i = 0; i < PoolEventLog.MAX_EVENTS; i++) {
+            diary.update(pool(), 2 + 2 * i);
+            diary.update(pool(worker("a").setPresent(true)), 3 + 2 * i);
         }
-        assertThat(diary.events()).hasSize(PoolEventLog.MOST_EVENTS);
+        assertThat(diary.events()).hasSize(PoolEventLog.MAX_EVENTS);
     }
 
     @Test
     void eachRepairIsToldOnce() {
-        diary.look(repaired(1, "a"), 0);
-        diary.look(repaired(2, "b", "a"), 1);
-        diary.look(repaired(2, "b", "a"), 2);
+        diary.update(repaired(1, "a"), 0);
+        diary.update(repaired(2, "b", "a"), 1);
+        diary.update(repaired(2, "b", "a"), 2);
         assertThat(diary.events())
                 .containsExactly(new Event(1, EventType.REPAIRED, List.of("b"), 1));
     }
 
     @Test
     void anAnswerThatNobodyWentOnWithIsNotToldToHaveGoneOn() {
-        diary.look(repairs(), 0);
+        diary.update(repairs(), 0);
         RepairStatus.Builder first = repair(RepairStage.REPAIR_STAGE_FINISHED, 1, "a");
-        diary.look(repairs(first), 1);
+        diary.update(repairs(first), 1);
         RepairStatus.Builder second = repair(RepairStage.REPAIR_STAGE_FAILED, 2, "b");
-        diary.look(repairs(second, first), 2);
+        diary.update(repairs(second, first), 2);
         assertThat(diary.events())
                 .containsExactly(
                         new Event(2, EventType.BROKEN_OFF, List.of("b"), 1),
@@ -76,16 +76,16 @@ class PoolEventLogTest {
 
     @Test
     void whereNobodyIsLeftNoAnswerWentOnWithOthers() {
-        diary.look(repairs(), 0);
+        diary.update(repairs(), 0);
         PoolStatus repaired = repairs(repair(RepairStage.REPAIR_STAGE_FINISHED, 1, "a"));
-        diary.look(repaired.toBuilder().clearWorkers().build(), 1);
+        diary.update(repaired.toBuilder().clearWorkers().build(), 1);
         assertThat(diary.events()).isEmpty();
     }
 
     @Test
     void aRepairThatAnotherFollowedIsNoEndOfAnAnswer() {
-        diary.look(repairs(), 0);
-        diary.look(
+        diary.update(repairs(), 0);
+        diary.update(
                 repairs(
                         repair(RepairStage.REPAIR_STAGE_FINISHED, 2, "b"),
                         repair(RepairStage.REPAIR_STAGE_FAILED, 1, "a")),

@@ -77,7 +77,7 @@ class PoolSummaryTest {
         WorkerStatus.Builder worker = worker("a", 0, 4, ShardState.SHARD_STATE_SERVING).toBuilder();
         worker.getHelloBuilder().setMemoryBytes(4_000);
         PoolStatus status = PoolStatus.newBuilder().addWorkers(worker.setCardBytes(24_000)).build();
-        assertThat(PoolSummary.machines(status)).containsEntry("lent_bytes", 28_000L);
+        assertThat(PoolSummary.workerTotals(status)).containsEntry("lent_bytes", 28_000L);
         assertThat(new WorkerListing(status, id -> id, _ -> 0).page(0, 1, "").toString())
                 .contains("memory_bytes=28000, card_bytes=24000");
         assertThat(StatusFields.of(status).toString())

@@ -23,7 +23,7 @@ class ContextLimitsTest {
         TreeMap<String, ModelRecord> models = new TreeMap<>();
         models.put(model.id(), model);
         Placement placement = new Placement(generation++, 0, placed);
-        return room.most(
+        return room.maxTokens(
                 new PoolState(
                         Policy.DEFAULT,
                         new TreeMap<>(),

@@ -48,7 +48,8 @@ final class Exhaustive {
 
     private long bytes(List<AssignedShard> shards) {
         return shards.stream()
-                .mapToLong(s -> new SpanCosts(model(s).footprint()).bytes(s.span(), s.kvCells()))
+                .mapToLong(
+                        s -> new SpanCosts(model(s).footprint()).memoryBytes(s.span(), s.kvCells()))
                 .sum();
     }
 
@@ -140,7 +141,7 @@ final class Exhaustive {
     private double seconds(List<List<AssignedShard>> placement, int shard) {
         AssignedShard used = placement.get(shard / SHARDS).get(shard % SHARDS);
         WorkerAllocation load = new WorkerAllocation(view.workers().get(shard / SHARDS), 0);
-        return new SpanCosts(model(used).footprint()).nanos(used.span(), load) / 1e9;
+        return new SpanCosts(model(used).footprint()).tokenNanos(used.span(), load) / 1e9;
     }
 
     /** Models that have a chain whichever worker goes. */

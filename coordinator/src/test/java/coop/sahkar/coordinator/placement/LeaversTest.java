@@ -86,9 +86,9 @@ class LeaversTest {
         parts.put("c", List.of(shard(4)));
         List<PlanWorker> workers =
                 List.of(
-                        has("a", 0).inSeveralStages(),
-                        worker("b", 2 * room(), shard(2), shard(4)).inSeveralStages());
-        PlanWorker leaver = has("c", 4).inSeveralStages();
+                        has("a", 0).withMultiStage(),
+                        worker("b", 2 * room(), shard(2), shard(4)).withMultiStage());
+        PlanWorker leaver = has("c", 4).withMultiStage();
         Placement end = servedThroughout(new Placement(1, 0, parts), workers, leaver);
         assertThat(end.assignments()).containsOnlyKeys("a", "b");
     }
@@ -102,9 +102,9 @@ class LeaversTest {
         parts.put("d", List.of(shard(0)));
         List<PlanWorker> others =
                 List.of(
-                        worker("b", 4 * room(), shard(2), shard(4)).inSeveralStages(),
+                        worker("b", 4 * room(), shard(2), shard(4)).withMultiStage(),
                         worker("d", 4 * room(), shard(0)));
-        Plan plan = plan(new Placement(1, 0, parts), others, has("a", 0).inSeveralStages());
+        Plan plan = plan(new Placement(1, 0, parts), others, has("a", 0).withMultiStage());
         assertThat(spans(plan)).contains("a [0, 2)", "b [2, 4)", "b [4, 6)");
     }
 
@@ -124,7 +124,7 @@ class LeaversTest {
                         .forEach(shard -> served.add(shard.span()));
             }
             next.of(leaver.id()).forEach(shard -> served.add(shard.span()));
-            assertThat(Chains.shortest(6, new TreeSet<>(served))).isPositive();
+            assertThat(Chains.minStages(6, new TreeSet<>(served))).isPositive();
             workers = workers.stream().map(w -> w.serving(next.of(w.id()))).toList();
             stands = next;
         }
@@ -150,7 +150,7 @@ class LeaversTest {
 
     /** For two blocks, not for three. */
     private static long room() {
-        return new SpanCosts(SIX.footprint()).bytes(new Span(4, 6), KV) + 10_000;
+        return new SpanCosts(SIX.footprint()).memoryBytes(new Span(4, 6), KV) + 10_000;
     }
 
     private static AssignedShard shard(int first) {

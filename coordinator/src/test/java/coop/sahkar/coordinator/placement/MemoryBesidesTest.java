@@ -22,9 +22,10 @@ class MemoryBesidesTest {
 
     @Test
     void aGraphicsCardsMemoryCounts() {
-        PlanWorker small = PlannerTest.worker("a", COSTS.bytes(WHOLE, KV) / 2, SPEED);
+        PlanWorker small = PlannerTest.worker("a", COSTS.memoryBytes(WHOLE, KV) / 2, SPEED);
         assertThat(plan(SIX, small).shortfalls()).containsOnlyKeys(SIX.id());
-        PlanWorker withCard = small.on(new GpuMemory(COSTS.bytes(WHOLE, KV), 10 * SPEED));
+        PlanWorker withCard =
+                small.withGpus(new GpuMemory(COSTS.memoryBytes(WHOLE, KV), 10 * SPEED));
         assertThat(plan(SIX, withCard).shortfalls()).isEmpty();
     }
 
@@ -33,7 +34,7 @@ class MemoryBesidesTest {
         long blocks = COSTS.weightBytes(new Span(1, 3));
         PlanWorker withCard =
                 PlannerTest.worker("a", 100 * SPEED, SPEED / 4)
-                        .on(new GpuMemory(blocks * 5 / 4, 40 * SPEED));
+                        .withGpus(new GpuMemory(blocks * 5 / 4, 40 * SPEED));
         PlanWorker plain = PlannerTest.worker("b", 100 * SPEED, 4 * SPEED);
         Plan plan = plan(IN_TWO, withCard, plain);
         assertThat(plan.assignments().values())
@@ -61,7 +62,7 @@ class MemoryBesidesTest {
 
     @Test
     void beginningsOfAModelGoWhereItsDraftModelHasRoom() {
-        long half = COSTS.bytes(new Span(0, 3), KV) + COSTS.bytes(new Span(3, 6), KV);
+        long half = COSTS.memoryBytes(new Span(0, 3), KV) + COSTS.memoryBytes(new Span(3, 6), KV);
         PlanWorker small = PlannerTest.worker("a", half, SPEED);
         PlanWorker large = PlannerTest.worker("b", 2 * half, SPEED);
         assertThat(head(plan(IN_TWO, small, large))).isEqualTo("a");
@@ -70,7 +71,7 @@ class MemoryBesidesTest {
 
     @Test
     void noModelGoesWithoutAChainForADraftModel() {
-        PlanWorker only = PlannerTest.worker("a", COSTS.bytes(WHOLE, KV), SPEED);
+        PlanWorker only = PlannerTest.worker("a", COSTS.memoryBytes(WHOLE, KV), SPEED);
         Plan plan = plan(SIX.withDraft(1000), only);
         assertThat(plan.shortfalls()).isEmpty();
         assertThat(plan.assignments().get("a")).containsExactly(part(0, 6));

@@ -153,7 +153,9 @@ class OptimumTest {
         for (int m = 0; m < models; m++) {
             PlanModel model = model(random, m, units);
             some.add(model);
-            all += new SpanCosts(model.footprint()).bytes(new coop.sahkar.proto.Span(0, units), KV);
+            all +=
+                    new SpanCosts(model.footprint())
+                            .memoryBytes(new coop.sahkar.proto.Span(0, units), KV);
         }
         List<PlanWorker> many = new ArrayList<>();
         for (int w = 0; w < workers; w++) {

@@ -35,6 +35,8 @@ class PlacedMemoryTest {
         SpanCosts costs = new SpanCosts(model.footprint());
         assertThat(PlacedMemory.byModel(state))
                 .containsExactly(
-                        Map.entry(model.id(), costs.bytes(head, 1024) + costs.bytes(tail, 1024)));
+                        Map.entry(
+                                model.id(),
+                                costs.memoryBytes(head, 1024) + costs.memoryBytes(tail, 1024)));
     }
 }

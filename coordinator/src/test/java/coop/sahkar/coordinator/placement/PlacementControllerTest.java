@@ -31,10 +31,10 @@ class PlacementControllerTest {
         long previous = day;
         for (int known = FULL / 2; known <= FULL; known += 100) {
             long after = PlacementController.forgetAfterMillis(known);
-            assertThat(after).isBetween(PlacementController.FORGET_AT_SOONEST_MILLIS, previous);
+            assertThat(after).isBetween(PlacementController.MIN_FORGET_AFTER_MILLIS, previous);
             previous = after;
         }
-        assertThat(previous).isEqualTo(PlacementController.FORGET_AT_SOONEST_MILLIS);
+        assertThat(previous).isEqualTo(PlacementController.MIN_FORGET_AFTER_MILLIS);
     }
 
     @Test
@@ -90,7 +90,7 @@ class PlacementControllerTest {
     private static PlacementSnapshot sight(PoolState state, long nowMillis, String... gone) {
         SortedMap<String, WorkerPresence> presence = new TreeMap<>();
         for (String id : state.workers().keySet()) {
-            State standing = List.of(gone).contains(id) ? State.GONE : State.HERE;
+            State standing = List.of(gone).contains(id) ? State.GONE : State.CONNECTED;
             presence.put(id, new WorkerPresence(id, standing, 0, List.of(), 0, Map.of()));
         }
         return new PlacementSnapshot(state, presence, new TreeSet<>(), true, nowMillis);

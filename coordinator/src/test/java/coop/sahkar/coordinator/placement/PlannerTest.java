@@ -72,7 +72,7 @@ class PlannerTest {
 
     @Test
     void splitsWhatOneWorkerCannotHold() {
-        long half = new SpanCosts(SIX.footprint()).bytes(new Span(3, 6), KV);
+        long half = new SpanCosts(SIX.footprint()).memoryBytes(new Span(3, 6), KV);
         List<PlanWorker> workers = List.of(worker("a", half, MB), worker("b", half, MB));
         assertThat(spans(plan(Placement.EMPTY, List.of(SIX), workers)))
                 .containsExactly("a [0, 3)", "b [3, 6)");
@@ -80,7 +80,7 @@ class PlannerTest {
 
     @Test
     void halvesTheKvCacheBeforeItGivesUp() {
-        long tight = new SpanCosts(SIX.footprint()).bytes(new Span(0, 6), KV / 2);
+        long tight = new SpanCosts(SIX.footprint()).memoryBytes(new Span(0, 6), KV / 2);
         Plan plan = plan(Placement.EMPTY, List.of(SIX), List.of(worker("a", tight, MB)));
         assertThat(plan.assignments().get("a"))
                 .containsExactly(new AssignedShard(SIX.id(), new Span(0, 6), KV / 2));
@@ -301,7 +301,9 @@ class PlannerTest {
     void takesNoChainForOneInWhichAWorkerStandsTwice() {
         List<PlanModel> models = List.of(model("six", 6, 2, 1));
         SpanCosts costs = new SpanCosts(SIX.footprint());
-        long room = 2 * costs.bytes(new Span(2, 4), KV) + costs.bytes(new Span(0, 6), KV) / 10;
+        long room =
+                2 * costs.memoryBytes(new Span(2, 4), KV)
+                        + costs.memoryBytes(new Span(0, 6), KV) / 10;
         List<PlanWorker> two = List.of(worker("a", room, MB), worker("b", room, MB));
         TreeMap<String, List<AssignedShard>> twice = new TreeMap<>();
         twice.put("a", List.of(shard(0, 2), shard(2, 4)));
@@ -406,11 +408,11 @@ class PlannerTest {
         PlanModel small = model("small", 1, 0, 1);
         PlanModel six = model("six", 6, 3, 1);
         SpanCosts costs = new SpanCosts(six.footprint());
-        long whole = costs.bytes(new Span(0, 6), KV);
-        long copy = new SpanCosts(small.footprint()).bytes(new Span(0, 1), KV);
+        long whole = costs.memoryBytes(new Span(0, 6), KV);
+        long copy = new SpanCosts(small.footprint()).memoryBytes(new Span(0, 1), KV);
         List<PlanWorker> workers =
                 List.of(
-                        worker("a", costs.bytes(new Span(1, 6), KV), MB),
+                        worker("a", costs.memoryBytes(new Span(1, 6), KV), MB),
                         worker("b", whole + copy / 2, MB),
                         worker("c", copy + copy / 2, MB));
         SortedMap<String, List<AssignedShard>> stands = new TreeMap<>();
@@ -426,7 +428,7 @@ class PlannerTest {
 
     @Test
     void placesOlderModelsFirst() {
-        long one = new SpanCosts(SIX.footprint()).bytes(new Span(0, 6), KV) + 100;
+        long one = new SpanCosts(SIX.footprint()).memoryBytes(new Span(0, 6), KV) + 100;
         Plan plan =
                 plan(
                         Placement.EMPTY,
@@ -473,7 +475,7 @@ class PlannerTest {
     }
 
     private static List<PlanWorker> tight(String... ids) {
-        long third = new SpanCosts(SIX.footprint()).bytes(new Span(4, 6), KV) + 10_000;
+        long third = new SpanCosts(SIX.footprint()).memoryBytes(new Span(4, 6), KV) + 10_000;
         return List.of(ids).stream().map(id -> worker(id, third, MB)).toList();
     }
 

@@ -73,7 +73,7 @@ class PlansComeToRestTest {
         List<PlanWorker> workers = new ArrayList<>();
         for (int w = 0; w < 2 + random.nextInt(4); w++) {
             long memory = SHARD + random.nextInt(5) * SHARD / 2;
-            workers.add(worker("w" + w, memory, 1 + random.nextInt(100_000_000)).inSeveralStages());
+            workers.add(worker("w" + w, memory, 1 + random.nextInt(100_000_000)).withMultiStage());
         }
         Placement whole = rest("seed " + seed, Placement.EMPTY, models, workers);
         List<PlanWorker> fewer = workers.subList(1, workers.size());
@@ -103,7 +103,7 @@ class PlansComeToRestTest {
         HeldShard lost = new HeldShard(six.id(), whole.of("b").getFirst().span());
         List<PlanWorker> left =
                 serving(whole, equal("a", "c")).stream()
-                        .map(worker -> worker.holding(List.of(lost)))
+                        .map(worker -> worker.withOnDisk(List.of(lost)))
                         .toList();
         Plan without = plan(whole, List.of(model), left);
         assertThat(without.shortfalls()).isEmpty();

@@ -28,7 +28,7 @@ class ReportHistoryTest {
 
     @Test
     void aFailureIsRememberedForLongerEachTime() {
-        long held = ReportHistory.FAILURE_MILLIS;
+        long held = ReportHistory.FAILURE_BACKOFF_MILLIS;
         for (int times = 0; times < 5; times++) {
             see(Phase.FAILED);
             assertThat(heldAfter(held - 1)).as("failure %s", times).isTrue();
@@ -44,18 +44,18 @@ class ReportHistoryTest {
             now += 1_000;
         }
         see(Phase.FAILED);
-        assertThat(heldAfter(ReportHistory.FAILURE_MILLIS)).isFalse();
+        assertThat(heldAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
     }
 
     @Test
     void whoHasDoneWellForADayBeginsAnew() {
         see(Phase.FAILED);
-        assertThat(heldAfter(ReportHistory.FAILURE_MILLIS)).isFalse();
+        assertThat(heldAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
         see(Phase.FAILED);
-        assertThat(heldAfter(ReportHistory.FAILURE_MILLIS)).isTrue();
+        assertThat(heldAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isTrue();
         assertThat(heldAfter(24 * 60 * 60 * 1_000L)).isFalse();
         see(Phase.FAILED);
-        assertThat(heldAfter(ReportHistory.FAILURE_MILLIS)).isFalse();
+        assertThat(heldAfter(ReportHistory.FAILURE_BACKOFF_MILLIS)).isFalse();
     }
 
     @Test
@@ -81,7 +81,7 @@ class ReportHistoryTest {
     private boolean heldAfter(long millis) {
         now += millis;
         see(Phase.LOADING);
-        return recent.failed().containsKey("w");
+        return recent.failedShards().containsKey("w");
     }
 
     private void see(Phase phase) {
@@ -100,7 +100,8 @@ class ReportHistoryTest {
                         0,
                         0,
                         TokenTimings.UNKNOWN);
-        WorkerPresence worker = new WorkerPresence("w", State.HERE, 0, List.of(shard), 0, Map.of());
+        WorkerPresence worker =
+                new WorkerPresence("w", State.CONNECTED, 0, List.of(shard), 0, Map.of());
         recent.observe(
                 new PlacementSnapshot(pool, new TreeMap<>(), new TreeSet<>(), true, now),
                 List.of(worker));

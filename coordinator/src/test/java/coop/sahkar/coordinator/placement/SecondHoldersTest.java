@@ -88,7 +88,7 @@ class SecondHoldersTest {
         List<PlanWorker> friends = workers(880, "a", "b", "c");
         assertThat(settled(friends).assignments().values())
                 .allSatisfy(shards -> assertThat(shards).hasSize(1));
-        Plan plan = settled(friends.stream().map(PlanWorker::inSeveralStages).toList());
+        Plan plan = settled(friends.stream().map(PlanWorker::withMultiStage).toList());
         assertThat(holders(plan)).hasSize(3).allSatisfy((_, ids) -> assertThat(ids).hasSize(2));
         assertThat(plan.assignments().values()).allSatisfy(shards -> assertThat(shards).hasSize(2));
     }

@@ -29,6 +29,7 @@ class ShortfallMessagesTest {
 
     private static SortedMap<String, String> lost(
             Placement told, PlanModel model, List<PlanWorker> workers) {
-        return ShortfallMessages.ofLost(new PlanInput(workers, List.of(model), told, 4096, 64));
+        return ShortfallMessages.explainUnavailable(
+                new PlanInput(workers, List.of(model), told, 4096, 64));
     }
 }

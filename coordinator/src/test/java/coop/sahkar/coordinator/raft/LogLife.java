@@ -46,7 +46,7 @@ public final class LogLife {
     public static RatisLog open(Path folder) throws IOException {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", FreePort.pick());
         return RatisLog.start(
-                new RaftNode(RaftNode.UNNAMED, self, List.of(self), true),
+                new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, List.of(self), true),
                 folder,
                 () -> id(NUMBER.get()),
                 START_MILLIS,

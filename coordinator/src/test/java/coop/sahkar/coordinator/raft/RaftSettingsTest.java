@@ -35,11 +35,11 @@ class RaftSettingsTest {
         for (String id : List.of("follower", "leader")) {
             members.add(new RaftNode.Address(id, "127.0.0.1", FreePort.pick()));
         }
-        RaftNode node = new RaftNode(RaftNode.UNNAMED, members.getFirst(), members, false);
+        RaftNode node = new RaftNode(RaftNode.DEFAULT_GROUP_ID, members.getFirst(), members, false);
         try (RaftServer follower =
                 RaftServer.newBuilder()
                         .setServerId(node.peerId())
-                        .setGroup(node.foundersGroup())
+                        .setGroup(node.initialGroup())
                         .setProperties(RaftSettings.of(node, directory.toFile(), TestDefaults.TIME))
                         .setOption(RaftStorage.StartupOption.RECOVER)
                         .setStateMachine(new BaseStateMachine())

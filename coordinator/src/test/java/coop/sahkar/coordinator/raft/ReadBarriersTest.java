@@ -34,7 +34,7 @@ class ReadBarriersTest {
         for (int i = 0; i < READERS; i++) {
             others.add(pass());
         }
-        await().until(() -> barriers.waiting() == READERS);
+        await().until(() -> barriers.queueLength() == READERS);
         written.release();
         first.join();
         await().until(() -> sent.get() == 2);
@@ -52,9 +52,9 @@ class ReadBarriersTest {
                         throw new LogUnavailableException("no majority");
                     }
                 });
-        assertThatThrownBy(() -> failing.pass(TestDefaults.HANG.toMillis()))
+        assertThatThrownBy(() -> failing.await(TestDefaults.HANG.toMillis()))
                 .hasMessage("no majority");
-        failing.pass(TestDefaults.HANG.toMillis());
+        failing.await(TestDefaults.HANG.toMillis());
         assertThat(sent).hasValue(2);
     }
 
@@ -62,7 +62,7 @@ class ReadBarriersTest {
     void nobodyWaitsForEver() {
         CompletableFuture<Void> first = pass();
         await().until(() -> sent.get() == 1);
-        assertThatThrownBy(() -> barriers.pass(1)).isInstanceOf(LogUnavailableException.class);
+        assertThatThrownBy(() -> barriers.await(1)).isInstanceOf(LogUnavailableException.class);
         written.release();
         first.join();
     }
@@ -71,7 +71,7 @@ class ReadBarriersTest {
         CompletableFuture<Void> passed = new CompletableFuture<>();
         Thread.ofVirtual()
                 .start(() -> {
-                    barriers.pass(TestDefaults.HANG.toMillis());
+                    barriers.await(TestDefaults.HANG.toMillis());
                     passed.complete(null);
                 });
         return passed;

@@ -35,7 +35,7 @@ import org.junit.jupiter.api.io.TempDir;
 class ThreeNodesTest {
     private static final int WRITES = 30;
     private static final CoordinatorRecord LEVEL =
-            new CoordinatorRecord("c1", "h:1", FeatureLevel.KNOWN, "k");
+            new CoordinatorRecord("c1", "h:1", FeatureLevel.SUPPORTED, "k");
     private final AtomicLong ids = new AtomicLong();
     private final SortedMap<String, RatisLog> nodes = new TreeMap<>();
     private final List<RaftNode.Address> addresses = new ArrayList<>();
@@ -66,7 +66,7 @@ class ThreeNodesTest {
                     .containsKey("r" + i);
         }
         assertThat(node("c1").propose(new AnnounceCoordinator(LEVEL))).isEmpty();
-        assertThat(node("c1").propose(new RaiseLevel(FeatureLevel.KNOWN))).isEmpty();
+        assertThat(node("c1").propose(new RaiseLevel(FeatureLevel.SUPPORTED))).isEmpty();
         for (int i = 0; i < WRITES; i++) {
             register("q" + i, "c" + (1 + i % 3));
             assertThat(node("c" + (1 + (i + 1) % 3)).latest().workers())
@@ -80,7 +80,7 @@ class ThreeNodesTest {
         nodes.remove(leader);
         String survivor = nodes.firstKey();
         register("w4", survivor);
-        await().until(() -> nodes.values().stream().anyMatch(RatisLog::leads));
+        await().until(() -> nodes.values().stream().anyMatch(RatisLog::isLeader));
         RaftNode.Address lost =
                 addresses.stream().filter(a -> a.id().equals(leader)).findFirst().orElseThrow();
         RatisLogTest.emptyVote(directory.resolve(leader)); // as a full disk leaves it
@@ -106,8 +106,8 @@ class ThreeNodesTest {
         }
         assertThatThrownBy(() -> register("w2", "c1")).isInstanceOf(LogUnavailableException.class);
         assertThatThrownBy(() -> node("c1").latest()).isInstanceOf(LogUnavailableException.class);
-        time.jump(Duration.ofMillis(CommandSubmitter.MOST_MILLIS));
-        assertThat(node("c1").ageMillis()).isEqualTo(CommandSubmitter.MOST_MILLIS);
+        time.jump(Duration.ofMillis(CommandSubmitter.TIMEOUT_MILLIS));
+        assertThat(node("c1").ageMillis()).isEqualTo(CommandSubmitter.TIMEOUT_MILLIS);
         nodes.put("c2", start(addresses.get(1)));
         await().ignoreExceptions()
                 .untilAsserted(() -> {
@@ -127,7 +127,7 @@ class ThreeNodesTest {
                 addresses.stream().filter(a -> a.id().equals(away)).findFirst().orElseThrow();
         assertThatThrownBy(() -> start(self)).hasMessageContaining("was removed from the pool");
         try (RatisLog back = open(self)) {
-            await().until(() -> back.dismissed().isDone());
+            await().until(() -> back.removed().isDone());
         }
     }
 
@@ -181,7 +181,7 @@ class ThreeNodesTest {
 
     private RatisLog open(RaftNode.Address self) {
         return RatisLog.open(
-                new RaftNode(RaftNode.UNNAMED, self, addresses, false),
+                new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, addresses, false),
                 directory.resolve(self.id()),
                 () -> new CommandId(3, ids.incrementAndGet()),
                 Transport.OPEN,

@@ -13,7 +13,7 @@ class BandwidthPacerTest {
         long now = -5 * SECOND;
         long passed = 0;
         for (long start = now; now - start < 10 * SECOND; passed += 1000) {
-            now += Math.max(1, meter.passed(1000, 100_000, now));
+            now += Math.max(1, meter.consume(1000, 100_000, now));
         }
 
         assertThat(passed).isBetween(1_000_000L, 1_030_000L);
@@ -22,18 +22,18 @@ class BandwidthPacerTest {
     @Test
     void afterAPauseSomePassesAtOnceButNoMoreThanTheBurst() {
         BandwidthPacer meter = new BandwidthPacer(SECOND / 4);
-        meter.passed(1_000_000, 100_000, 0);
+        meter.consume(1_000_000, 100_000, 0);
 
         long later = 3600 * SECOND;
-        assertThat(meter.passed(25_000, 100_000, later)).isZero();
-        assertThat(meter.passed(1_000, 100_000, later)).isEqualTo(SECOND / 100);
+        assertThat(meter.consume(25_000, 100_000, later)).isZero();
+        assertThat(meter.consume(1_000, 100_000, later)).isEqualTo(SECOND / 100);
     }
 
     @Test
     void anotherRateCountsFromTheNextPiece() {
         BandwidthPacer meter = new BandwidthPacer(0);
 
-        assertThat(meter.passed(1_000, 1_000, 0)).isEqualTo(SECOND);
-        assertThat(meter.passed(1_000, 10_000, SECOND)).isEqualTo(SECOND / 10);
+        assertThat(meter.consume(1_000, 1_000, 0)).isEqualTo(SECOND);
+        assertThat(meter.consume(1_000, 10_000, SECOND)).isEqualTo(SECOND / 10);
     }
 }

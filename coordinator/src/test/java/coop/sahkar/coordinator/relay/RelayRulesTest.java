@@ -28,24 +28,24 @@ class RelayRulesTest {
 
     @Test
     void workersOfOneSessionAreConnectedEitherWay() {
-        assertThat(RelayRules.call("a", "b", TICKET)).isEmpty();
-        assertThat(RelayRules.call("b", "a", TICKET)).isEmpty();
+        assertThat(RelayRules.checkCall("a", "b", TICKET)).isEmpty();
+        assertThat(RelayRules.checkCall("b", "a", TICKET)).isEmpty();
     }
 
     @Test
     void nobodyElseIs() {
-        assertThat(RelayRules.call("x", "b", TICKET).orElseThrow().kind())
+        assertThat(RelayRules.checkCall("x", "b", TICKET).orElseThrow().kind())
                 .isEqualTo(Problem.Kind.UNAUTHORIZED);
-        assertThat(RelayRules.call("a", "x", TICKET).orElseThrow().kind())
+        assertThat(RelayRules.checkCall("a", "x", TICKET).orElseThrow().kind())
                 .isEqualTo(Problem.Kind.UNAUTHORIZED);
-        assertThat(RelayRules.call("a", "a", TICKET).orElseThrow().kind())
+        assertThat(RelayRules.checkCall("a", "a", TICKET).orElseThrow().kind())
                 .isEqualTo(Problem.Kind.PROTOCOL);
     }
 
     @Test
     void withoutATicketOnlyWhatThePlacementAsksForIsFetched() {
-        assertThat(RelayRules.callWithoutTicket("a", "b", true)).isEmpty();
-        assertThat(RelayRules.callWithoutTicket("a", "b", false).orElseThrow().kind())
+        assertThat(RelayRules.checkCallWithoutTicket("a", "b", true)).isEmpty();
+        assertThat(RelayRules.checkCallWithoutTicket("a", "b", false).orElseThrow().kind())
                 .isEqualTo(Problem.Kind.UNAUTHORIZED);
     }
 
@@ -55,9 +55,9 @@ class RelayRulesTest {
         RelayTokens restarted =
                 new RelayTokens(new HmacSecret(new byte[] {1, 2, 3, 4, 5, 6, 7, 8, 9, 10}));
 
-        assertThat(tokens.proves("a", tokens.of("a"))).isTrue();
-        assertThat(tokens.proves("b", tokens.of("a"))).isFalse();
-        assertThat(tokens.proves("a", new byte[0])).isFalse();
-        assertThat(restarted.proves("a", tokens.of("a"))).isFalse();
+        assertThat(tokens.verify("a", tokens.tokenFor("a"))).isTrue();
+        assertThat(tokens.verify("b", tokens.tokenFor("a"))).isFalse();
+        assertThat(tokens.verify("a", new byte[0])).isFalse();
+        assertThat(restarted.verify("a", tokens.tokenFor("a"))).isFalse();
     }
 }

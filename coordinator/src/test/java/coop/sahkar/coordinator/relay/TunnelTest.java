@@ -32,18 +32,18 @@ class TunnelTest {
         }
 
         @Override
-        public long passed(Tunnel which, int count) {
+        public long onBytes(Tunnel which, int count) {
             bytes += count;
             return wait;
         }
 
         @Override
-        public void later(Runnable task, long delay) {
+        public void schedule(Runnable task, long delay) {
             later.add(task);
         }
 
         @Override
-        public void ended(Tunnel which) {
+        public void onClosed(Tunnel which) {
             ended++;
         }
     }
@@ -56,7 +56,7 @@ class TunnelTest {
         @Nullable Problem why;
 
         @Override
-        public void joins(Tunnel joined) {}
+        public void bind(Tunnel joined) {}
 
         @Override
         public void send(ByteString data) {
@@ -69,7 +69,7 @@ class TunnelTest {
         }
 
         @Override
-        public void ask() {
+        public void requestChunk() {
             asked++;
         }
 
@@ -88,19 +88,19 @@ class TunnelTest {
     void nothingIsAskedForBeforeTheWorkerTakesTheCall() {
         assertThat(caller.asked).isZero();
 
-        assertThat(tunnel.taken(worker)).isTrue();
+        assertThat(tunnel.accept(worker)).isTrue();
         assertThat(caller.asked).isEqualTo(1);
         assertThat(worker.asked).isEqualTo(1);
-        assertThat(tunnel.taken(new FakeEnd())).as("once only").isFalse();
+        assertThat(tunnel.accept(new FakeEnd())).as("once only").isFalse();
     }
 
     @Test
     void piecesPassBothWaysAndAreCounted() {
-        tunnel.taken(worker);
+        tunnel.accept(worker);
 
-        tunnel.received(caller, bytes(10));
-        tunnel.received(worker, bytes(20));
-        tunnel.received(worker, bytes(30));
+        tunnel.onChunk(caller, bytes(10));
+        tunnel.onChunk(worker, bytes(20));
+        tunnel.onChunk(worker, bytes(30));
 
         assertThat(worker.sent).containsExactly(bytes(10));
         assertThat(caller.sent).containsExactly(bytes(20), bytes(30));
@@ -110,27 +110,27 @@ class TunnelTest {
 
     @Test
     void aSlowReaderHoldsBackTheWriterAndNobodyElse() {
-        tunnel.taken(worker);
+        tunnel.accept(worker);
         worker.ready = false;
 
-        tunnel.received(caller, bytes(1));
-        tunnel.received(worker, bytes(1));
+        tunnel.onChunk(caller, bytes(1));
+        tunnel.onChunk(worker, bytes(1));
         assertThat(caller.asked).as("no second piece from the caller").isEqualTo(1);
         assertThat(worker.asked).isEqualTo(2);
 
         worker.ready = true;
-        tunnel.ready(worker);
-        tunnel.ready(worker);
+        tunnel.onReady(worker);
+        tunnel.onReady(worker);
         assertThat(caller.asked).as("asked once, however often it is ready").isEqualTo(2);
     }
 
     @Test
     void beyondTheRateTheNextPieceWaits() {
-        tunnel.taken(worker);
+        tunnel.accept(worker);
         desk.wait = 5;
 
-        tunnel.received(caller, bytes(1));
-        tunnel.ready(worker);
+        tunnel.onChunk(caller, bytes(1));
+        tunnel.onReady(worker);
         assertThat(caller.asked).isEqualTo(1);
 
         desk.later.remove().run();
@@ -139,10 +139,10 @@ class TunnelTest {
 
     @Test
     void whoSendsUnaskedOrTooMuchIsCutOff() {
-        tunnel.taken(worker);
+        tunnel.accept(worker);
         worker.ready = false;
-        tunnel.received(caller, bytes(1));
-        tunnel.received(caller, bytes(1));
+        tunnel.onChunk(caller, bytes(1));
+        tunnel.onChunk(caller, bytes(1));
 
         assertThat(worker.sent).hasSize(1);
         assertCutOff("before it was asked");
@@ -150,8 +150,8 @@ class TunnelTest {
 
     @Test
     void anOversizedPieceIsCutOff() {
-        tunnel.taken(worker);
-        tunnel.received(caller, bytes(Limits.MAX_RELAY_CHUNK_BYTES + 1));
+        tunnel.accept(worker);
+        tunnel.onChunk(caller, bytes(Limits.MAX_RELAY_CHUNK_BYTES + 1));
 
         assertThat(worker.sent).isEmpty();
         assertCutOff("65537 bytes");
@@ -159,8 +159,8 @@ class TunnelTest {
 
     @Test
     void anEmptyPieceIsCutOff() {
-        tunnel.taken(worker);
-        tunnel.received(worker, ByteString.EMPTY);
+        tunnel.accept(worker);
+        tunnel.onChunk(worker, ByteString.EMPTY);
 
         assertCutOff("0 bytes");
     }
@@ -176,10 +176,10 @@ class TunnelTest {
 
     @Test
     void theEndIsToldOnceToBothAndNothingPassesAfterIt() {
-        tunnel.taken(worker);
-        tunnel.end(null);
-        tunnel.end(Problem.of(Problem.Kind.WORKER_LOST, "again"));
-        tunnel.received(caller, bytes(1));
+        tunnel.accept(worker);
+        tunnel.close(null);
+        tunnel.close(Problem.of(Problem.Kind.WORKER_LOST, "again"));
+        tunnel.onChunk(caller, bytes(1));
 
         assertThat(caller.closed).isEqualTo(1);
         assertThat(worker.closed).isEqualTo(1);
@@ -190,19 +190,19 @@ class TunnelTest {
 
     @Test
     void aCallThatWasGivenUpIsNotTaken() {
-        tunnel.end(null);
+        tunnel.close(null);
 
-        assertThat(tunnel.taken(worker)).isFalse();
+        assertThat(tunnel.accept(worker)).isFalse();
         assertThat(worker.asked).isZero();
     }
 
     @Test
     void idlenessCountsFromTheLastPiece() {
-        tunnel.taken(worker);
+        tunnel.accept(worker);
         desk.nanos = 50;
-        tunnel.received(caller, bytes(1));
+        tunnel.onChunk(caller, bytes(1));
 
-        assertThat(tunnel.idleSince(50)).isFalse();
-        assertThat(tunnel.idleSince(51)).isTrue();
+        assertThat(tunnel.isIdleSince(50)).isFalse();
+        assertThat(tunnel.isIdleSince(51)).isTrue();
     }
 }

@@ -84,7 +84,7 @@ class CrowdTest {
     private void serves(String id, Span... spans) {
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
         List<ShardStatus> shards = Arrays.stream(spans).map(this::shard).toList();
-        table.reported(id, table.attached(id, 0), 1, shards, 0);
+        table.onReport(id, table.attached(id, 0), 1, shards, 0);
     }
 
     private ShardStatus shard(Span span) {
@@ -99,7 +99,7 @@ class CrowdTest {
             List<RouteStage> stages = route(i, List.of());
             heads.add(stages.getFirst().workerId());
             SessionId session = new SessionId(1, i);
-            table.drawn(
+            table.onRouted(
                     new Ticket(session, 1, model.id(), 6, stages, "", POSITIONS, Long.MAX_VALUE, 1),
                     i);
         }
@@ -116,7 +116,7 @@ class CrowdTest {
         SortedMap<String, WorkerPresence> presence =
                 table.presence(workers.keySet(), 10_000, 1_000, seed);
         RouteCriteria terms =
-                RouteCriteria.of(POSITIONS, prefer, RouteQuery.KEPT_STAGE_MICROS, seed);
+                RouteCriteria.of(POSITIONS, prefer, RouteQuery.AFFINITY_BONUS_MICROS, seed);
         return Router.route(6, StageOffers.of(state, model, presence), terms, LinkCosts.NONE)
                 .orElseThrow()
                 .stages()

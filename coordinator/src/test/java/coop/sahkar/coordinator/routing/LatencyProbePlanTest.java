@@ -62,7 +62,7 @@ class LatencyProbePlanTest {
         for (int i = 100; i < 132; i++) {
             known.put("t" + i, 10_000 - i);
         }
-        latencies.reported("head", known, 0);
+        latencies.onReport("head", known, 0);
         TreeSet<String> tried = new TreeSet<>();
         for (int round = 0; round < 60; round++) {
             List<String> peers = peers("head", round);
@@ -95,6 +95,7 @@ class LatencyProbePlanTest {
                         0,
                         ShardStatus.TokenTimings.UNKNOWN);
         presence.put(
-                worker, new WorkerPresence(worker, State.HERE, 1, List.of(shard), 1, Map.of()));
+                worker,
+                new WorkerPresence(worker, State.CONNECTED, 1, List.of(shard), 1, Map.of()));
     }
 }

@@ -56,7 +56,7 @@ class PoolRouteRepairerTest {
     private long holds(String id, Span span, int kvCells) {
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
         long attachment = leases.attached(id, NOW);
-        leases.dialled(id, attachment, Reach.DIRECT);
+        leases.setProbedReach(id, attachment, Reach.DIRECT);
         ShardStatus shard =
                 new ShardStatus(
                         model.id(),
@@ -72,7 +72,7 @@ class PoolRouteRepairerTest {
                         0,
                         0,
                         TokenTimings.UNKNOWN);
-        leases.reported(id, attachment, 1, List.of(shard), NOW);
+        leases.onReport(id, attachment, 1, List.of(shard), NOW);
         return attachment;
     }
 
@@ -110,22 +110,22 @@ class PoolRouteRepairerTest {
 
     @Test
     void whoeverIsBlamedButReportsAsEverIsWaitedFor() {
-        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_GO))
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
-                        none -> assertThat(none.prospect()).isEqualTo(RouteOutlook.HEALING));
-        assertThat(repair(Set.of(), RepairQuery.HeadPolicy.MAY_GO))
+                        none -> assertThat(none.outlook()).isEqualTo(RouteOutlook.HEALING));
+        assertThat(repair(Set.of(), RepairQuery.HeadPolicy.MAY_REPLACE))
                 .isInstanceOf(RouteResult.Found.class);
     }
 
     @Test
     void aSessionWithExtendedSamplingAvoidsOutdatedWorkers() {
         leases.setExtendedSampling("old", holds("old", new Span(3, 6)), false);
-        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.STAYS))
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOf(RouteResult.Found.class);
 
         extendedSampling = true;
-        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.STAYS))
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
                         none ->
@@ -134,7 +134,7 @@ class PoolRouteRepairerTest {
 
         holds("new", new Span(3, 6));
         leases.setExtendedSampling("b", behind, false); // restarted with an older release
-        assertThat(repair(Set.of(), RepairQuery.HeadPolicy.STAYS))
+        assertThat(repair(Set.of(), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOfSatisfying(
                         RouteResult.Found.class,
                         found -> {
@@ -146,19 +146,19 @@ class PoolRouteRepairerTest {
 
     @Test
     void whoeverIsAwayIsNot() {
-        leases.ended("b", behind, NOW);
-        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_GO))
+        leases.onStreamClosed("b", behind, NOW);
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
-                        none -> assertThat(none.prospect()).isEqualTo(RouteOutlook.NONE));
+                        none -> assertThat(none.outlook()).isEqualTo(RouteOutlook.NONE));
     }
 
     @Test
     void theAnswerSaysWhomItWaitsFor() {
         AssignedShard lost = new AssignedShard(model.id(), new Span(3, 6), 512);
         placement = new Placement(1, 0, new TreeMap<>(Map.of("b", List.of(lost))));
-        leases.ended("b", behind, NOW);
-        assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_GO)))
+        leases.onStreamClosed("b", behind, NOW);
+        assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
                 .isEqualTo(
                         "No other worker serves blocks 3 to 5 of m now. Worker b, which is to serve blocks 3 to 5, is away.");
     }
@@ -166,7 +166,7 @@ class PoolRouteRepairerTest {
     @Test
     void theAnswerSaysThatItIsTooLongForWhoIsLeft() {
         holds("c", new Span(3, 6), 64);
-        assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_GO)))
+        assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
                 .isEqualTo(
                         "The workers that are left for blocks 3 to 5 of m have less room than the 100 tokens that this session may take.");
     }
@@ -177,9 +177,9 @@ class PoolRouteRepairerTest {
 
     @Test
     void aHeadAsksAgainByItself() {
-        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.STAYS))
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
-                        none -> assertThat(none.prospect()).isEqualTo(RouteOutlook.NONE));
+                        none -> assertThat(none.outlook()).isEqualTo(RouteOutlook.NONE));
     }
 }

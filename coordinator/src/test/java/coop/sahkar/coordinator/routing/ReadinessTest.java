@@ -30,7 +30,8 @@ class ReadinessTest {
         List<ShardStatus> shards = Arrays.stream(spans).map(this::shard).toList();
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
         presence.put(
-                id, new WorkerPresence(id, State.HERE, 1, shards, 1, Map.of(), Reach.DIRECT, ""));
+                id,
+                new WorkerPresence(id, State.CONNECTED, 1, shards, 1, Map.of(), Reach.DIRECT, ""));
     }
 
     private ShardStatus shard(Span span) {

@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.routing;
 
-import static coop.sahkar.coordinator.routing.RecentLosses.FIRST_MILLIS;
-import static coop.sahkar.coordinator.routing.RecentLosses.PAIR_MICROS;
-import static coop.sahkar.coordinator.routing.RecentLosses.WORKER_MICROS;
+import static coop.sahkar.coordinator.routing.RecentLosses.INITIAL_TTL_MILLIS;
+import static coop.sahkar.coordinator.routing.RecentLosses.LINK_PENALTY_MICROS;
+import static coop.sahkar.coordinator.routing.RecentLosses.WORKER_PENALTY_MICROS;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
@@ -35,15 +35,15 @@ class RecentLossesTest {
     }
 
     private long micros(String from, String to, long nowMillis) {
-        return losses.micros(offer(from, 0, 2), offer(to, 2, 4), nowMillis);
+        return losses.penaltyMicros(offer(from, 0, 2), offer(to, 2, 4), nowMillis);
     }
 
     private String drawn(long nowMillis, StageOffer... offers) {
         return Router.route(
                         6,
                         List.of(offers),
-                        RouteCriteria.room(10),
-                        losses.over(LinkCosts.NONE, nowMillis))
+                        RouteCriteria.capacityOnly(10),
+                        losses.withPenalties(LinkCosts.NONE, nowMillis))
                 .map(route -> route.stages().stream().map(StageOffer::workerId).toList())
                 .map(names -> String.join(" ", names))
                 .orElse("none");
@@ -51,13 +51,13 @@ class RecentLossesTest {
 
     @Test
     void theWaysOfALostWorkerBecomeDearThoseToItsNeighboursAboveAll() {
-        losses.lost(route("a", "b", "c"), "b", 0);
-        assertThat(micros("a", "b", 1)).isEqualTo(PAIR_MICROS + WORKER_MICROS);
-        assertThat(micros("b", "a", 1)).isEqualTo(PAIR_MICROS);
-        assertThat(micros("b", "c", 1)).isEqualTo(PAIR_MICROS);
-        assertThat(micros("x", "b", 1)).isEqualTo(WORKER_MICROS);
+        losses.recordLoss(route("a", "b", "c"), "b", 0);
+        assertThat(micros("a", "b", 1)).isEqualTo(LINK_PENALTY_MICROS + WORKER_PENALTY_MICROS);
+        assertThat(micros("b", "a", 1)).isEqualTo(LINK_PENALTY_MICROS);
+        assertThat(micros("b", "c", 1)).isEqualTo(LINK_PENALTY_MICROS);
+        assertThat(micros("x", "b", 1)).isEqualTo(WORKER_PENALTY_MICROS);
         assertThat(micros("a", "c", 1)).isZero();
-        losses.lost(route("a", "b", "c"), "nobody", 0);
+        losses.recordLoss(route("a", "b", "c"), "nobody", 0);
         assertThat(micros("x", "nobody", 1)).isZero();
     }
 
@@ -67,10 +67,10 @@ class RecentLossesTest {
             offer("a", 0, 2), offer("b", 2, 4), offer("c", 4, 6), offer("b2", 2, 4, 2_000)
         };
         assertThat(drawn(0, two)).isEqualTo("a b c");
-        losses.lost(route("a", "b", "c"), "b", 0);
+        losses.recordLoss(route("a", "b", "c"), "b", 0);
         assertThat(drawn(1, two)).isEqualTo("a b2 c");
         assertThat(drawn(1, two[0], two[1], two[2])).isEqualTo("a b c");
-        assertThat(drawn(FIRST_MILLIS, two)).isEqualTo("a b c");
+        assertThat(drawn(INITIAL_TTL_MILLIS, two)).isEqualTo("a b c");
     }
 
     @Test
@@ -78,16 +78,16 @@ class RecentLossesTest {
         StageOffer[] two = {
             offer("a", 0, 2), offer("b", 2, 4), offer("c", 4, 6), offer("b2", 2, 4, 2_000)
         };
-        losses.lost(route("a", "b2", "c"), "b2", 0);
-        losses.lost(route("a", "b", "c"), "b", 20_000);
+        losses.recordLoss(route("a", "b2", "c"), "b2", 0);
+        losses.recordLoss(route("a", "b", "c"), "b", 20_000);
         assertThat(drawn(20_001, two)).isEqualTo("a b2 c");
-        losses.lost(route("a", "b2", "c"), "b2", 40_000);
+        losses.recordLoss(route("a", "b2", "c"), "b2", 40_000);
         assertThat(drawn(40_001, two)).isEqualTo("a b c");
     }
 
     @Test
     void whoWasStartedAgainElsewhereIsNotAvoided() {
-        losses.lost(route("a", "b", "c"), "b", 0);
+        losses.recordLoss(route("a", "b", "c"), "b", 0);
         StageOffer again = new StageOffer("b", "b:2", new Span(2, 4), 1_000, 64, 64, 0, 0);
         StageOffer dearer = offer("b2", 2, 4, 2_000);
         assertThat(drawn(1, offer("a", 0, 2), again, dearer, offer("c", 4, 6))).isEqualTo("a b c");
@@ -103,34 +103,34 @@ class RecentLossesTest {
             offer("b2", 2, 4),
             offer("c", 4, 6)
         };
-        losses.lost(route("a", "b", "c"), "b", 0);
-        losses.lost(route("a", "b2", "c"), "b2", 1);
+        losses.recordLoss(route("a", "b", "c"), "b", 0);
+        losses.recordLoss(route("a", "b2", "c"), "b2", 1);
         assertThat(drawn(2, all)).startsWith("a2 ");
     }
 
     @Test
     void aLossThatComesBackIsRememberedForLonger() {
         Ticket route = route("a", "b");
-        losses.lost(route, "b", 0);
-        losses.lost(route, "b", 1_000);
-        long end = 1_000 + FIRST_MILLIS;
+        losses.recordLoss(route, "b", 0);
+        losses.recordLoss(route, "b", 1_000);
+        long end = 1_000 + INITIAL_TTL_MILLIS;
         assertThat(micros("a", "b", end - 1)).isPositive();
         assertThat(micros("a", "b", end)).isZero();
-        losses.lost(route, "b", end);
-        assertThat(micros("a", "b", end + 2 * FIRST_MILLIS - 1)).isPositive();
-        assertThat(micros("a", "b", end + 2 * FIRST_MILLIS)).isZero();
-        long late = end + 4 * FIRST_MILLIS;
-        losses.lost(route, "b", late);
-        assertThat(micros("a", "b", late + FIRST_MILLIS)).isZero();
+        losses.recordLoss(route, "b", end);
+        assertThat(micros("a", "b", end + 2 * INITIAL_TTL_MILLIS - 1)).isPositive();
+        assertThat(micros("a", "b", end + 2 * INITIAL_TTL_MILLIS)).isZero();
+        long late = end + 4 * INITIAL_TTL_MILLIS;
+        losses.recordLoss(route, "b", late);
+        assertThat(micros("a", "b", late + INITIAL_TTL_MILLIS)).isZero();
     }
 
     @Test
     void theOldestAreForgottenFirst() {
-        for (int i = 0; i < RecentLosses.MAX_REMEMBERED; i++) {
-            losses.lost(route("a" + i, "b" + i), "b" + i, 0);
+        for (int i = 0; i < RecentLosses.MAX_ENTRIES; i++) {
+            losses.recordLoss(route("a" + i, "b" + i), "b" + i, 0);
         }
         assertThat(micros("a0", "b0", 1)).isZero();
-        int last = RecentLosses.MAX_REMEMBERED - 1;
+        int last = RecentLosses.MAX_ENTRIES - 1;
         assertThat(micros("a" + last, "b" + last, 1)).isPositive();
     }
 }

@@ -42,7 +42,7 @@ class RecoveryCheckTest {
     }
 
     private boolean underway(String shortfall) {
-        workers.put("b", worker("b", State.HERE, Reach.DIRECT, SILENT, SECOND, Phase.SERVING));
+        workers.put("b", worker("b", State.CONNECTED, Reach.DIRECT, SILENT, SECOND, Phase.SERVING));
         TreeMap<String, List<AssignedShard>> assigned = new TreeMap<>();
         assigned.put("a", List.of(new AssignedShard(MODEL, FIRST, 64)));
         assigned.put("b", List.of(new AssignedShard(MODEL, SECOND, 64)));
@@ -55,20 +55,20 @@ class RecoveryCheckTest {
                         new Placement(1, 0, assigned),
                         new TreeMap<>(),
                         List.of());
-        return RecoveryCheck.underway(
+        return RecoveryCheck.isRecovering(
                 state, MODEL, id -> Objects.requireNonNull(workers.get(id)), shortfall, SILENT);
     }
 
     @ParameterizedTest
     @EnumSource(Phase.class)
     void itIsAsLongAsAShardIsOnItsWay(Phase phase) {
-        first(State.HERE, Reach.DIRECT, SILENT, FIRST, phase);
+        first(State.CONNECTED, Reach.DIRECT, SILENT, FIRST, phase);
         assertThat(underway("")).isEqualTo(phase != Phase.SERVING && phase != Phase.FAILED);
     }
 
     @Test
     void itIsUntilAWorkerHoldsWhatThePlacementSays() {
-        first(State.HERE, Reach.DIRECT, SILENT, new Span(0, 2), Phase.SERVING);
+        first(State.CONNECTED, Reach.DIRECT, SILENT, new Span(0, 2), Phase.SERVING);
         assertThat(underway("")).isTrue();
     }
 
@@ -76,16 +76,16 @@ class RecoveryCheckTest {
     @EnumSource(State.class)
     void itIsAsLongAsThePlacementCountsOnAWorkerThatIsNotHere(State standing) {
         first(standing, Reach.DIRECT, SILENT, FIRST, Phase.SERVING);
-        assertThat(underway("")).isEqualTo(standing != State.HERE);
+        assertThat(underway("")).isEqualTo(standing != State.CONNECTED);
     }
 
     @Test
     void itIsWhenAWorkerHasFallenSilentOrIsBeingDialled() {
-        first(State.HERE, Reach.DIRECT, 0, FIRST, Phase.SERVING);
+        first(State.CONNECTED, Reach.DIRECT, 0, FIRST, Phase.SERVING);
         assertThat(underway("")).isFalse();
-        first(State.HERE, Reach.DIRECT, -1, FIRST, Phase.SERVING);
+        first(State.CONNECTED, Reach.DIRECT, -1, FIRST, Phase.SERVING);
         assertThat(underway("")).isTrue();
-        first(State.HERE, Reach.TESTING, SILENT, FIRST, Phase.SERVING);
+        first(State.CONNECTED, Reach.TESTING, SILENT, FIRST, Phase.SERVING);
         assertThat(underway("")).isTrue();
     }
 

@@ -18,12 +18,12 @@ class RepairLogTest {
         begin(SESSION, 2);
         assertThat(log.view().running()).isEqualTo(1);
         nowMillis += 40;
-        log.finished(SESSION, 2);
+        log.onFinished(SESSION, 2);
         RepairLog.View view = log.view();
         assertThat(view.running()).isZero();
         assertThat(view.finished()).isEqualTo(1);
-        RepairLog.Entry entry = view.last().getFirst();
-        assertThat(entry.stage()).isEqualTo(Status.FINISHED);
+        RepairLog.Entry entry = view.recent().getFirst();
+        assertThat(entry.status()).isEqualTo(Status.FINISHED);
         assertThat(entry.agoMillis()).isEqualTo(40);
         assertThat(entry.lost()).containsExactly("w");
     }
@@ -32,12 +32,12 @@ class RepairLogTest {
     void aRepairIsAskedForAgainWhileThereIsNoRouteAndFailsOnce() {
         for (int i = 0; i < 20; i++) {
             begin(SESSION, 2);
-            log.noRoute(SESSION, 2, "no spare");
+            log.onNoRoute(SESSION, 2, "no spare");
             nowMillis += 500;
         }
-        assertThat(log.view().last()).hasSize(1);
+        assertThat(log.view().recent()).hasSize(1);
         assertThat(log.view().running()).isEqualTo(1);
-        assertThat(log.view().last().getFirst().cause()).isEqualTo("no spare");
+        assertThat(log.view().recent().getFirst().cause()).isEqualTo("no spare");
         nowMillis += RepairLog.QUIET_MILLIS;
         assertThat(log.view().failed()).isEqualTo(1);
         assertThat(log.view().finished()).isZero();
@@ -46,18 +46,18 @@ class RepairLogTest {
     @Test
     void aHeadThatWasGivenUpIsToldApartFromTheOneThatTookOver() {
         begin(SESSION, 17);
-        assertThat(log.superseded(SESSION, 2)).as("asked for by the head of epoch 1").isTrue();
-        assertThat(log.superseded(SESSION, 17)).as("the same repair").isFalse();
-        assertThat(log.superseded(SESSION, 18)).as("by the head of epoch 17").isFalse();
-        assertThat(log.superseded(new SessionId(1, 2), 2)).isFalse();
+        assertThat(log.isSuperseded(SESSION, 2)).as("asked for by the head of epoch 1").isTrue();
+        assertThat(log.isSuperseded(SESSION, 17)).as("the same repair").isFalse();
+        assertThat(log.isSuperseded(SESSION, 18)).as("by the head of epoch 17").isFalse();
+        assertThat(log.isSuperseded(new SessionId(1, 2), 2)).isFalse();
     }
 
     @Test
     void aRouteThatIsFoundAfterAllIsNoFailure() {
         begin(SESSION, 2);
-        log.noRoute(SESSION, 2, "no spare");
+        log.onNoRoute(SESSION, 2, "no spare");
         begin(SESSION, 2);
-        log.finished(SESSION, 2);
+        log.onFinished(SESSION, 2);
         assertThat(log.view().finished()).isEqualTo(1);
         assertThat(log.view().failed()).isZero();
     }
@@ -65,9 +65,9 @@ class RepairLogTest {
     @Test
     void aSessionThatEndsWellDidWithoutTheRouteItWished() {
         begin(SESSION, 2);
-        log.noRoute(SESSION, 2, "nobody can stand in for who leaves");
-        log.ended(SESSION, true);
-        assertThat(log.view().last()).isEmpty();
+        log.onNoRoute(SESSION, 2, "nobody can stand in for who leaves");
+        log.onSessionEnded(SESSION, true);
+        assertThat(log.view().recent()).isEmpty();
         assertThat(log.view().failed()).isZero();
         assertThat(log.view().finished()).isZero();
     }
@@ -75,12 +75,12 @@ class RepairLogTest {
     @Test
     void aSessionThatEndsBadlyWasNotRepaired() {
         begin(SESSION, 2);
-        log.noRoute(SESSION, 2, "no spare");
-        log.ended(SESSION, false);
-        log.ended(SESSION, false);
+        log.onNoRoute(SESSION, 2, "no spare");
+        log.onSessionEnded(SESSION, false);
+        log.onSessionEnded(SESSION, false);
         assertThat(log.view().failed()).isEqualTo(1);
         begin(new SessionId(1, 2), 2);
-        log.ended(new SessionId(1, 2), true);
+        log.onSessionEnded(new SessionId(1, 2), true);
         assertThat(log.view().finished()).isEqualTo(1);
         assertThat(log.view().running()).isZero();
     }
@@ -107,14 +107,14 @@ class RepairLogTest {
 
     @Test
     void remembersTheLastFewAndCountsAll() {
-        for (int i = 0; i < RepairLog.KEPT + 5; i++) {
+        for (int i = 0; i < RepairLog.MAX_HISTORY + 5; i++) {
             begin(new SessionId(2, i), 2);
         }
-        assertThat(log.view().last()).hasSize(RepairLog.KEPT);
+        assertThat(log.view().recent()).hasSize(RepairLog.MAX_HISTORY);
         assertThat(log.view().finished()).isEqualTo(5);
     }
 
     private void begin(SessionId session, int epoch) {
-        log.begun(session, "m@1", epoch, List.of("w"), "its link closed");
+        log.onStarted(session, "m@1", epoch, List.of("w"), "its link closed");
     }
 }

@@ -32,7 +32,7 @@ class RepairRouterTest {
 
     private static String repair(
             boolean keepHead, List<RouteStage> surviving, StageOffer... offers) {
-        return repair(RouteCriteria.room(10), keepHead, surviving, offers);
+        return repair(RouteCriteria.capacityOnly(10), keepHead, surviving, offers);
     }
 
     private static String repair(
@@ -60,9 +60,14 @@ class RepairRouterTest {
     void whoSurvivesTakesWhatIsLostIfAllOfTheRouteCanBeSeveralStages() {
         StageOffer[] all = {offer("a", 0, 2), offer("a", 2, 4), offer("c", 4, 6)};
         assertThat(repair(List.of(A, C), all)).isEqualTo("none");
-        assertThat(repair(RouteCriteria.room(10).with(several("a")), true, List.of(A, C), all))
+        assertThat(
+                        repair(
+                                RouteCriteria.capacityOnly(10).withMultiStage(several("a")),
+                                true,
+                                List.of(A, C),
+                                all))
                 .isEqualTo("none");
-        RouteCriteria both = RouteCriteria.room(10).with(several("a", "b", "c"));
+        RouteCriteria both = RouteCriteria.capacityOnly(10).withMultiStage(several("a", "b", "c"));
         assertThat(repair(both, true, List.of(A, C), all)).isEqualTo("a a c");
         StageOffer far = offer("b", 2, 4, 900_000, 64);
         assertThat(repair(both, true, List.of(A, C), all[0], all[1], all[2], far))

@@ -81,7 +81,7 @@ class RouterTest {
 
     private static String through(List<StageOffer> offers, LinkCosts distances) {
         return names(
-                Router.route(4, offers, RouteCriteria.room(1), distances)
+                Router.route(4, offers, RouteCriteria.capacityOnly(1), distances)
                         .map(Router.Route::stages));
     }
 
@@ -170,9 +170,13 @@ class RouterTest {
                     links.incrementAndGet();
                     return 500 + StageCost.noise(from.workerId(), to.span().first());
                 };
-        assertThat(Router.route(80, offers, RouteCriteria.room(1), distances)).isPresent();
+        assertThat(Router.route(80, offers, RouteCriteria.capacityOnly(1), distances)).isPresent();
         // For each head: the links between the cheapest replicas of 16 adjacent stages.
-        long maxLinks = 16L * Router.REPLICAS * Router.REPLICAS * Router.REPLICAS;
+        long maxLinks =
+                16L
+                        * Router.MAX_REPLICAS_PER_SPAN
+                        * Router.MAX_REPLICAS_PER_SPAN
+                        * Router.MAX_REPLICAS_PER_SPAN;
         for (int seed = 0; seed < 20; seed++) {
             links.set(0);
             Router.route(80, offers, RouteCriteria.of(1, List.of(), 0, seed), distances);
@@ -186,7 +190,7 @@ class RouterTest {
     void namesMissingBlocks() {
         List<Span> missing = Coverage.missing(8, List.of(new Span(1, 3), new Span(4, 6)));
         assertThat(missing).containsExactly(new Span(0, 1), new Span(3, 4), new Span(6, 8));
-        assertThat(Coverage.inWords(missing)).isEqualTo("block 0, block 3 and blocks 6 to 7");
+        assertThat(Coverage.describe(missing)).isEqualTo("block 0, block 3 and blocks 6 to 7");
     }
 
     private static void checkTiles(List<StageOffer> route) {

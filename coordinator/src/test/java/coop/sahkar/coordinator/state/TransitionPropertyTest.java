@@ -179,7 +179,7 @@ class TransitionPropertyTest {
             case 12, 13 -> new PostUsage(usage(random, state));
             case 14 -> new AnnounceCoordinator(coordinator(random));
             case 15 -> new ForgetCoordinator("c" + random.nextInt(4));
-            case 16 -> new RaiseLevel(random.nextInt(FeatureLevel.KNOWN + 2));
+            case 16 -> new RaiseLevel(random.nextInt(FeatureLevel.SUPPORTED + 2));
             case 17 ->
                     new ScheduleWithdrawal(
                             model.id(), random.nextInt(9), 1_000L * random.nextInt(4));
@@ -241,7 +241,7 @@ class TransitionPropertyTest {
         int number = random.nextInt(4);
         String gateway = random.nextInt(5) == 0 ? "h".repeat(5000) : "h" + number + ":1";
         return new CoordinatorRecord(
-                "c" + number, gateway, random.nextInt(FeatureLevel.KNOWN + 1), "k" + number);
+                "c" + number, gateway, random.nextInt(FeatureLevel.SUPPORTED + 1), "k" + number);
     }
 
     private static coop.sahkar.proto.tls.Role member(Random random) {
@@ -352,7 +352,7 @@ class TransitionPropertyTest {
         return new Policy(
                 p.maxSessionPositions(),
                 1 + random.nextInt(9),
-                p.defaultAnswerTokens(),
+                p.defaultMaxTokens(),
                 p.ticketLifetimeMillis(),
                 p.leaseMillis(),
                 p.reportIntervalMillis(),

@@ -73,15 +73,15 @@ class TransitionTest {
     @Test
     void anAccountHasABoundedNumberOfKeysAndRevokedOnesGiveWay() {
         accept(new PutAccount(new Account("acct-1", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1)));
-        for (int i = 0; i < AccountRules.MAX_KEYS_OF_ONE; i++) {
+        for (int i = 0; i < AccountRules.MAX_KEYS_PER_ACCOUNT; i++) {
             accept(new AddKey(key(i)));
         }
         refuse(new AddKey(key(99)), Reason.FULL, "revoke one first");
         accept(new RevokeKey("key-3", 50));
         accept(new RevokeKey("key-3", 60));
-        assertThat(state.accounts().key("key-3").orElseThrow().revokedAtMillis()).isEqualTo(50);
+        assertThat(state.accounts().findKey("key-3").orElseThrow().revokedAtMillis()).isEqualTo(50);
         accept(new AddKey(key(99)));
-        assertThat(state.accounts().key("key-3")).isEmpty();
+        assertThat(state.accounts().findKey("key-3")).isEmpty();
         refuse(new AddKey(key(99)), Reason.INVALID, "such a key");
         refuse(new RevokeKey("key-3", 70), Reason.NOT_FOUND, "no such key");
         Account namesake = new Account("acct-2", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1);
@@ -116,10 +116,12 @@ class TransitionTest {
         accept(new ScheduleWithdrawal(TINY.id(), 50, 50 + promised));
         accept(new PublishModel(TINY, SOURCES, 2, 99));
         ModelRecord model = Objects.requireNonNull(state.models().get(TINY.id()));
-        assertThat(model.gone(49 + promised)).isFalse();
-        assertThat(model.gone(50 + promised)).isTrue();
+        assertThat(model.isWithdrawn(49 + promised)).isFalse();
+        assertThat(model.isWithdrawn(50 + promised)).isTrue();
         accept(new ScheduleWithdrawal(TINY.id(), 60, 0));
-        assertThat(Objects.requireNonNull(state.models().get(TINY.id())).gone(Long.MAX_VALUE))
+        assertThat(
+                        Objects.requireNonNull(state.models().get(TINY.id()))
+                                .isWithdrawn(Long.MAX_VALUE))
                 .isFalse();
     }
 
@@ -186,7 +188,9 @@ class TransitionTest {
         PublishModel publish = new PublishModel(model, SOURCES, 0, 1);
         refuse(publish, Reason.INVALID, "give them this release first");
 
-        accept(new AnnounceCoordinator(new CoordinatorRecord("c1", "", FeatureLevel.KNOWN, "")));
+        accept(
+                new AnnounceCoordinator(
+                        new CoordinatorRecord("c1", "", FeatureLevel.SUPPORTED, "")));
         accept(new RaiseLevel(FeatureLevel.WIDER_MANIFESTS));
         accept(publish);
 

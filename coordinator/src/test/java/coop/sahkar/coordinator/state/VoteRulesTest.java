@@ -59,7 +59,7 @@ class VoteRulesTest {
         accept(new CastVote("p1", "bela", true, OPENED + 3));
         accept(new CloseProposal("p1", OPENED + 4));
         assertThat(outcome("p1")).isEqualTo(Outcome.ADOPTED);
-        assertThat(log.state().policy().ledger().answerPriceMicros()).isEqualTo(5);
+        assertThat(log.state().policy().ledger().completionPriceMicros()).isEqualTo(5);
 
         accept(new OpenProposal(proposal("p2", "bela", MEMBERS_DECIDE, "off")));
         accept(new CastVote("p2", "asha", false, OPENED + 1));
@@ -109,9 +109,9 @@ class VoteRulesTest {
     void aProgramsKeyGivesItsHolderNoVoteButAnotherOfHisDoes() {
         accept(new PutAccount(new Account("asha", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1)));
         accept(new AddKey(key("robot", "asha", Role.SERVICE)));
-        assertThat(VoteRules.members(log.state(), OPENED)).isEmpty();
+        assertThat(VoteRules.eligibleVoters(log.state(), OPENED)).isEmpty();
         accept(new AddKey(key("own", "asha", Role.MEMBER)));
-        assertThat(VoteRules.members(log.state(), OPENED)).containsExactly("asha");
+        assertThat(VoteRules.eligibleVoters(log.state(), OPENED)).containsExactly("asha");
     }
 
     private static ApiKey key(String name, String account, Role role) {
@@ -122,7 +122,7 @@ class VoteRulesTest {
     @Test
     void nobodyFillsTheTableWithProposals() {
         join("asha", Role.MEMBER, 1);
-        for (int i = 0; i < ProposalRegistry.MOST_OPEN_OF_ONE; i++) {
+        for (int i = 0; i < ProposalRegistry.MAX_OPEN_PER_AUTHOR; i++) {
             accept(new OpenProposal(proposal("p" + i, "asha", PRICE, "5")));
         }
         assertThat(refusal(new OpenProposal(proposal("more", "asha", PRICE, "5"))))

@@ -27,7 +27,7 @@ class UsageBufferTest {
         book.record(use("alice", 10, 5));
         book.record(use("alice", 0, 1));
         book.record(use("bob", 2, 2));
-        UsageBatch batch = book.next(41, 99).orElseThrow();
+        UsageBatch batch = book.nextBatch(41, 99).orElseThrow();
         assertThat(batch.sequence()).isEqualTo(42);
         assertThat(batch.atMillis()).isEqualTo(99);
         assertThat(batch.payers()).containsEntry("alice", new Work(60, 36));
@@ -40,20 +40,20 @@ class UsageBufferTest {
     @Test
     void whatNobodyProvesIsWrittenToNoWorker() {
         book.record(new UsageEvent("alice", "m", 6, 2, List.of(), 0, 4));
-        UsageBatch batch = book.next(0, 0).orElseThrow();
+        UsageBatch batch = book.nextBatch(0, 0).orElseThrow();
         assertThat(batch.workers()).isEmpty();
         assertThat(batch.unproven()).isEqualTo(new Work(0, 24));
     }
 
     @Test
     void theBatchUnderWayStaysTheSameUntilItsEndIsKnown() {
-        assertThat(book.next(0, 0)).isEmpty();
+        assertThat(book.nextBatch(0, 0)).isEmpty();
         book.record(use("alice", 0, 1));
-        Optional<UsageBatch> first = book.next(0, 10);
+        Optional<UsageBatch> first = book.nextBatch(0, 10);
         book.record(use("alice", 0, 2));
-        assertThat(book.next(0, 20)).isEqualTo(first);
-        book.done();
-        UsageBatch second = book.next(0, 30).orElseThrow();
+        assertThat(book.nextBatch(0, 20)).isEqualTo(first);
+        book.onBatchDone();
+        UsageBatch second = book.nextBatch(0, 30).orElseThrow();
         assertThat(second.sequence()).as("the log is known late here").isEqualTo(2);
         assertThat(second.payers()).containsEntry("alice", new Work(0, 12));
     }
@@ -61,12 +61,12 @@ class UsageBufferTest {
     @Test
     void whoseNumberIsTakenGoesOnUnderAnother() {
         book.record(use("alice", 0, 1));
-        UsageBatch first = book.next(0, 0).orElseThrow();
-        book.outOfTurn(5);
-        UsageBatch again = book.next(0, 0).orElseThrow();
-        assertThat(again).isEqualTo(first.numbered(6));
-        book.outOfTurn(0);
-        assertThat(book.next(0, 0).orElseThrow().sequence()).isEqualTo(7);
+        UsageBatch first = book.nextBatch(0, 0).orElseThrow();
+        book.onSequenceConflict(5);
+        UsageBatch again = book.nextBatch(0, 0).orElseThrow();
+        assertThat(again).isEqualTo(first.withSequence(6));
+        book.onSequenceConflict(0);
+        assertThat(book.nextBatch(0, 0).orElseThrow().sequence()).isEqualTo(7);
     }
 
     @Test
@@ -77,13 +77,13 @@ class UsageBufferTest {
         }
         Ledger ledger = Ledger.EMPTY;
         int batches = 0;
-        for (Optional<UsageBatch> next = book.next(0, 1);
+        for (Optional<UsageBatch> next = book.nextBatch(0, 1);
                 next.isPresent();
-                next = book.next(ledger.lastSequence("c1"), 1)) {
+                next = book.nextBatch(ledger.lastSequence("c1"), 1)) {
             Result result = ledger.post(next.get(), id -> id, POLICY);
             assertThat(result).isInstanceOf(Result.Posted.class);
             ledger = ((Result.Posted) result).next();
-            book.done();
+            book.onBatchDone();
             batches++;
         }
         assertThat(batches).isEqualTo(2);
@@ -93,10 +93,10 @@ class UsageBufferTest {
 
     @Test
     void isBoundedWhileTheLogIsAway() {
-        for (int i = 0; i < (UsageBuffer.MAX_SHEETS + 1) * UsageBatch.MAX_ENTRIES; i++) {
+        for (int i = 0; i < (UsageBuffer.MAX_PENDING_BATCHES + 1) * UsageBatch.MAX_ENTRIES; i++) {
             book.record(use("a" + i, 0, 1));
         }
-        assertThat(book.usesLost()).isPositive();
+        assertThat(book.droppedEvents()).isPositive();
     }
 
     /** Acknowledgements are lost, commands arrive late or twice, the coordinator starts anew. */
@@ -135,8 +135,8 @@ class UsageBufferTest {
                 assertThat(ledger.account("alice").spentMicros()).isLessThanOrEqualTo(mostUsed);
             }
             seen = ledger;
-            for (int i = 0; i < 50 && book.next(seen.lastSequence("c1"), 1).isPresent(); i++) {
-                answered(post(book.next(seen.lastSequence("c1"), 1).orElseThrow()));
+            for (int i = 0; i < 50 && book.nextBatch(seen.lastSequence("c1"), 1).isPresent(); i++) {
+                answered(post(book.nextBatch(seen.lastSequence("c1"), 1).orElseThrow()));
             }
             unsent = 0;
             assertThat(ledger.account("alice").spentMicros()).isBetween(leastUsed, mostUsed);
@@ -152,7 +152,7 @@ class UsageBufferTest {
         }
 
         private void send() {
-            Optional<UsageBatch> next = book.next(seen.lastSequence("c1"), 1);
+            Optional<UsageBatch> next = book.nextBatch(seen.lastSequence("c1"), 1);
             if (next.isEmpty()) {
                 return;
             }
@@ -184,9 +184,9 @@ class UsageBufferTest {
 
         private void answered(Result result) {
             if (result instanceof Result.StaleSequence) {
-                book.outOfTurn(seen.lastSequence("c1"));
+                book.onSequenceConflict(seen.lastSequence("c1"));
             } else {
-                book.done();
+                book.onBatchDone();
                 unknown = 0;
             }
         }

@@ -17,12 +17,12 @@ class UsageMeterTest {
 
     @Test
     void thePromptCountsOnceAndEachTokenForItsRoute() {
-        meter.route(ticket(1, "a", "b"), true);
-        meter.tokens(3, 0);
-        meter.route(ticket(2, "a", "c"), true);
-        meter.tokens(4, 10);
-        meter.settle();
-        meter.settle();
+        meter.setRoute(ticket(1, "a", "b"), true);
+        meter.onTokens(3, 0);
+        meter.setRoute(ticket(2, "a", "c"), true);
+        meter.onTokens(4, 10);
+        meter.flush();
+        meter.flush();
         assertThat(uses).hasSize(2);
         assertUse(uses.getFirst(), 1, "b", 9, 3);
         assertUse(uses.getLast(), 2, "c", 0, 4);
@@ -30,41 +30,41 @@ class UsageMeterTest {
 
     @Test
     void whatDeliveredNothingCostsNothing() {
-        meter.route(ticket(1, "a", "b"), true);
-        meter.route(ticket(17, "c", "d"), true);
-        meter.tokens(0, 5000);
-        meter.settle();
+        meter.setRoute(ticket(1, "a", "b"), true);
+        meter.setRoute(ticket(17, "c", "d"), true);
+        meter.onTokens(0, 5000);
+        meter.flush();
         assertThat(uses).isEmpty();
     }
 
     @Test
     void anAnswerWithoutATokenCostsItsPrompt() {
-        meter.route(ticket(1, "a", "b"), true);
-        meter.answered(0);
-        meter.settle();
+        meter.setRoute(ticket(1, "a", "b"), true);
+        meter.onPromptProcessed(0);
+        meter.flush();
         assertUse(uses.getFirst(), 1, "b", 9, 0);
     }
 
     @Test
     void nobodyEarnsAlongARouteThatNobodySigned() {
-        meter.route(ticket(1, "a", "b"), true);
-        meter.tokens(1, 0);
-        meter.route(ticket(2, "a", "friend"), false);
-        meter.tokens(5, 0);
-        meter.settle();
+        meter.setRoute(ticket(1, "a", "b"), true);
+        meter.onTokens(1, 0);
+        meter.setRoute(ticket(2, "a", "friend"), false);
+        meter.onTokens(5, 0);
+        meter.flush();
         assertThat(uses.getLast().stages()).isEmpty();
-        assertThat(uses.getLast().answerTokens()).isEqualTo(5);
+        assertThat(uses.getLast().completionTokens()).isEqualTo(5);
     }
 
     @Test
     void aLongAnswerIsToldEverySecond() {
-        meter.route(ticket(1, "a", "b"), true);
+        meter.setRoute(ticket(1, "a", "b"), true);
         for (int millis = 0; millis <= 5000; millis += 100) {
-            meter.tokens(1, millis);
+            meter.onTokens(1, millis);
         }
         assertThat(uses).hasSizeBetween(4, 6);
-        meter.settleIfDue(5000 + UsageMeter.HOLD_MILLIS);
-        assertThat(uses.stream().mapToLong(UsageEvent::answerTokens).sum()).isEqualTo(51);
+        meter.flushIfDue(5000 + UsageMeter.MAX_BUFFER_MILLIS);
+        assertThat(uses.stream().mapToLong(UsageEvent::completionTokens).sum()).isEqualTo(51);
         assertThat(uses.stream().mapToLong(UsageEvent::promptTokens).sum()).isEqualTo(9);
     }
 
@@ -74,7 +74,7 @@ class UsageMeterTest {
         assertThat(use.epoch()).isEqualTo(epoch);
         assertThat(use.stages().getLast().workerId()).isEqualTo(tail);
         assertThat(use.promptTokens()).isEqualTo(prompt);
-        assertThat(use.answerTokens()).isEqualTo(answer);
+        assertThat(use.completionTokens()).isEqualTo(answer);
     }
 
     private static Ticket ticket(int epoch, String head, String tail) {

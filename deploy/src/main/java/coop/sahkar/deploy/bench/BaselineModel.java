@@ -15,12 +15,12 @@ import java.util.Arrays;
 import java.util.TreeMap;
 
 /**
- * The yardstick: the same library computing the whole model in this process, with no worker, link
- * or session about it. Confined to the thread that opened it.
+ * The benchmark baseline: the same library running the whole model in this process, without
+ * workers, links or sessions. Confined to the thread that opened it.
  */
 final class BaselineModel implements AutoCloseable {
-    /** As many rows as a stage computes at once, so that both do the same arithmetic. */
-    static final int CHUNK = 128;
+    /** The same batch size as a stage, so that both do the same arithmetic. */
+    static final int BATCH_ROWS = 128;
 
     static final Sampling GREEDY = new Sampling(0, 0, 1, 0, 1, 1, 0, 0, 0, new TreeMap<>(), 0);
 
@@ -36,72 +36,72 @@ final class BaselineModel implements AutoCloseable {
         stage =
                 model.openStage(
                         new Span(0, model.blocks()), model.blocks(), options(threads, positions));
-        rows = new BatchInput(arena, CHUNK, model.width());
+        rows = new BatchInput(arena, BATCH_ROWS, model.width());
     }
 
-    /** What the yardstick computes with. */
     static StageOptions options(int threads, int positions) {
-        return new StageOptions(threads, positions, 1, CHUNK, StageOptions.KvType.F16);
+        return new StageOptions(threads, positions, 1, BATCH_ROWS, StageOptions.KvType.F16);
     }
 
-    /** A prompt's tokens, the model's first token included. */
-    int[] tokens(String prompt) {
+    /** Tokenizes a prompt, including the BOS token. */
+    int[] tokenize(String prompt) {
         return model.vocabulary().tokenize(prompt, true, false);
     }
 
-    /** How many tokens a prompt has. */
-    int tokensOf(String prompt) {
-        return tokens(prompt).length;
+    int countTokens(String prompt) {
+        return tokenize(prompt).length;
     }
 
     /**
-     * Computes a prompt, after which it may be {@linkplain #decode gone on} from.
+     * Prefills a prompt for {@link #decode}.
      *
-     * @return tokens of the prompt per second, up to the first token of the answer
+     * @return prompt tokens per second, measured up to the first output token
      */
     double prefill(int[] prompt) throws StageException {
         stage.truncate(0, 0);
-        try (TokenSampler sampler = stage.sampler(GREEDY)) {
-            long begun = System.nanoTime();
-            int last = rowsOf(prompt);
+        try (TokenSampler sampler = stage.newSampler(GREEDY)) {
+            long startNanos = System.nanoTime();
+            int lastRow = computePrompt(prompt);
             history = Arrays.copyOf(prompt, prompt.length + 1);
-            history[prompt.length] = sampler.sample(stage.logits(last), prompt.length, history);
-            return prompt.length * 1e9 / (System.nanoTime() - begun);
+            history[prompt.length] = sampler.sample(stage.logits(lastRow), prompt.length, history);
+            return prompt.length * 1e9 / (System.nanoTime() - startNanos);
         }
     }
 
     /**
-     * Goes on from the prompt computed last, greedily, as often as it is asked.
+     * Decodes greedily from the last prefilled prompt; may be called repeatedly.
      *
-     * @param tokens of the answer, the first of which is there already
-     * @return tokens per second from the first to the last
+     * @param tokens the output length, including the first token, which prefill produced
+     * @return tokens per second from the first token to the last
      */
     double decode(int tokens) throws StageException {
         int from = history.length - 1;
-        int[] text = Arrays.copyOf(history, from + tokens);
+        int[] sequence = Arrays.copyOf(history, from + tokens);
         stage.truncate(0, from);
-        try (TokenSampler sampler = stage.sampler(GREEDY)) {
-            long begun = System.nanoTime();
-            for (int at = from; at < text.length - 1; at++) {
+        try (TokenSampler sampler = stage.newSampler(GREEDY)) {
+            long startNanos = System.nanoTime();
+            for (int position = from; position < sequence.length - 1; position++) {
                 rows.clear();
-                rows.add(text[at], at, 0, true);
+                rows.add(sequence[position], position, 0, true);
                 stage.compute(rows);
-                text[at + 1] = sampler.sample(stage.logits(0), at + 1, text);
+                sequence[position + 1] = sampler.sample(stage.logits(0), position + 1, sequence);
             }
-            return (tokens - 1) * 1e9 / (System.nanoTime() - begun);
+            return (tokens - 1) * 1e9 / (System.nanoTime() - startNanos);
         }
     }
 
-    private int rowsOf(int[] prompt) throws StageException {
-        int last = 0;
-        for (int from = 0; from < prompt.length; from += CHUNK) {
+    private int computePrompt(int[] prompt) throws StageException {
+        int lastRow = 0;
+        for (int from = 0; from < prompt.length; from += BATCH_ROWS) {
             rows.clear();
-            for (int at = from; at < Math.min(from + CHUNK, prompt.length); at++) {
-                last = rows.add(prompt[at], at, 0, at == prompt.length - 1);
+            for (int position = from;
+                    position < Math.min(from + BATCH_ROWS, prompt.length);
+                    position++) {
+                lastRow = rows.add(prompt[position], position, 0, position == prompt.length - 1);
             }
             stage.compute(rows);
         }
-        return last;
+        return lastRow;
     }
 
     @Override

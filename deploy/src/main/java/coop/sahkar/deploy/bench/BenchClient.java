@@ -13,10 +13,11 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The chain as a developer meets it: through the client library, the coordinator and the workers.
+ * Runs a benchmark's generations end to end: through the client library, the coordinator and the
+ * workers.
  */
 final class BenchClient {
-    private static final int LONGEST_RUN_SECONDS = 600;
+    private static final int TIMEOUT_SECONDS = 600;
 
     private final InferenceClient client;
     private final String model;
@@ -26,36 +27,40 @@ final class BenchClient {
         this.model = model;
     }
 
-    /** One greedy generation, a token for each trip. */
-    Completion plain(String prompt, int tokens) {
+    /** Runs one greedy generation without speculative decoding. */
+    Completion generate(String prompt, int tokens) {
         return complete(prompt, greedy(tokens).drafts(false));
     }
 
     /**
-     * One greedy generation in which tokens are guessed and computed ahead.
+     * Runs one greedy generation with speculative decoding.
      *
-     * @param prediction what the answer will be, as far as it is known
+     * @param prediction the expected output, as far as it is known
      */
-    Completion drafted(String prompt, int tokens, String prediction) {
+    Completion generateWithDrafts(String prompt, int tokens, String prediction) {
         return complete(prompt, greedy(tokens).prediction(prediction));
     }
 
-    /** Tokens per second of all sessions together, from the first request to the last answer. */
-    double together(List<String> prompts, int tokens) throws InterruptedException {
+    /**
+     * The total tokens per second of concurrent sessions, from the first request to the last
+     * completion.
+     */
+    double concurrentThroughput(List<String> prompts, int tokens) throws InterruptedException {
         try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
-            long begun = System.nanoTime();
-            List<Future<Completion>> answers = new ArrayList<>();
+            long startNanos = System.nanoTime();
+            List<Future<Completion>> completions = new ArrayList<>();
             for (String prompt : prompts) {
-                answers.add(threads.submit(() -> plain(prompt, tokens)));
+                completions.add(threads.submit(() -> generate(prompt, tokens)));
             }
-            long made = 0;
-            for (Future<Completion> answer : answers) {
-                made +=
-                        answer.get(LONGEST_RUN_SECONDS, TimeUnit.SECONDS)
+            long generatedTokens = 0;
+            for (Future<Completion> completion : completions) {
+                generatedTokens +=
+                        completion
+                                .get(TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                 .usage()
                                 .completionTokens();
             }
-            return made * 1e9 / (System.nanoTime() - begun);
+            return generatedTokens * 1e9 / (System.nanoTime() - startNanos);
         } catch (ExecutionException | java.util.concurrent.TimeoutException e) {
             throw new BenchException("A generation of the benchmark failed: " + e.getMessage(), e);
         }

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.bench;
 
 import java.io.Serial;
 
-/** A benchmark that could not be run; the message says why. */
+/** A benchmark could not be run; the message gives the reason. */
 public final class BenchException extends RuntimeException {
     @Serial private static final long serialVersionUID = 1L;
 

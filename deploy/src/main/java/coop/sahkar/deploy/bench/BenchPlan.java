@@ -1,16 +1,16 @@
 package coop.sahkar.deploy.bench;
 
 /**
- * What is measured.
+ * The parameters of the chain benchmark. The component names are JSON keys.
  *
  * @param shape a preset of random-weight models
- * @param stages workers in the chain
- * @param threads of each worker, and of the one process beside it
- * @param promptTokens about how many tokens the long prompt has
- * @param tokens generated in each run
- * @param sessions at once, beside one alone
- * @param delayMillis that each message between two workers takes on its way
- * @param rounds of everything, in each of which {@value #DECODES} answers are paired
+ * @param stages the number of workers in the chain
+ * @param threads threads of each worker, and of the single-process baseline
+ * @param promptTokens the approximate length of the long prompt
+ * @param tokens tokens generated per run
+ * @param sessions the number of concurrent sessions, compared with a single one
+ * @param delayMillis the latency added to each message between two workers
+ * @param rounds repetitions of all measurements, each with {@value #DECODES} decode pairs
  */
 public record BenchPlan(
         String shape,
@@ -21,37 +21,34 @@ public record BenchPlan(
         int sessions,
         int delayMillis,
         int rounds) {
-    /** Answers of the chain in a round, each in turn with one of the one process. */
+    /** Generations of the chain per round, each paired with one of the baseline. */
     static final int DECODES = 5;
 
+    /** The weight bytes that one generation may read: about two seconds on a CPU. */
+    public static final long DECODE_BUDGET_BYTES = 20_000_000_000L;
+
+    /** The same budget for the long prompt, whose tokens are batched: about eight seconds. */
+    public static final long PREFILL_BUDGET_BYTES = 200_000_000_000L;
+
+    /** Runs with all sessions per round, each paired with a single-session run. */
+    static final int CONCURRENT_RUNS = 3;
+
+    /** The positions reserved for a short prompt; the gateway knows its bytes, not its tokens. */
+    private static final int SHORT_PROMPT_POSITIONS = 320;
+
     /**
-     * Bytes of weights that may be gone through for an answer: a processor takes two seconds for
-     * them.
+     * An upper bound on the long prompt's bytes per token. Its session is reserved by bytes, and
+     * may still appear in the workers' last reports when the concurrent sessions start.
      */
-    public static final long ANSWER_BYTES = 20_000_000_000L;
-
-    /** And for the long prompt, of which many tokens go through together: eight seconds. */
-    public static final long PROMPT_BYTES = 200_000_000_000L;
-
-    /** How often in a round all sessions go through the chain, each time after one alone. */
-    static final int CROWDS = 3;
-
-    /** What a session reserves for a short prompt: the gateway knows its bytes, not its tokens. */
-    private static final int SHORT_PROMPT = 320;
+    private static final int MAX_BYTES_PER_TOKEN = 8;
 
     /**
-     * Bytes per token of the long prompt, more than it has. Its session may still be in the
-     * workers' last reports when all sessions begin at once, and is counted by its bytes.
-     */
-    private static final int LATE_BYTES = 8;
-
-    /**
-     * Positions that every KV cache has, those of the one process too: as many as the runs need. A
-     * larger one costs time by itself, here and there alike.
+     * The size of every KV cache, including the baseline's. It is no larger than needed, because a
+     * larger cache is slower in both setups.
      */
     public int kvPositions() {
-        return Math.max(promptTokens + tokens, sessions * (SHORT_PROMPT + tokens))
-                + SHORT_PROMPT
-                + promptTokens * LATE_BYTES;
+        return Math.max(promptTokens + tokens, sessions * (SHORT_PROMPT_POSITIONS + tokens))
+                + SHORT_PROMPT_POSITIONS
+                + promptTokens * MAX_BYTES_PER_TOKEN;
     }
 }

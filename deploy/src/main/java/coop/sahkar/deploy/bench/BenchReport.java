@@ -7,21 +7,22 @@ import java.util.Locale;
 import java.util.Map;
 
 /**
- * What was measured; speeds in tokens per second.
+ * The results of the chain benchmark; speeds are in tokens per second. The baseline is the whole
+ * model in one process.
  *
- * @param plan what was asked for
- * @param machine cores and processor
- * @param library the llama.cpp that computed
- * @param promptTokens tokens of the long prompt
- * @param decode the whole model in one process, and the chain of workers, a token for each trip
- * @param drafted the same where the chain guesses tokens ahead from what stands in the text
- * @param predicted the same where the caller has predicted the answer, all of it
- * @param inMemory the whole model in one process, and the parts of the chain in one process, on a
- *     thread for each: the ceiling of any chain on these processors
- * @param prefill the whole model in one process, and the chain
- * @param sessions one session with a short prompt through the chain, and all sessions at once
- * @param stages what the workers measured, in the order of the chain
- * @param workers memory of each worker
+ * @param plan the parameters
+ * @param machine the cores and CPU
+ * @param library the llama.cpp release
+ * @param promptTokens the length of the long prompt
+ * @param decode the baseline and the chain of workers, at one token per round trip
+ * @param drafted the same with draft tokens looked up in the text
+ * @param predicted the same with the entire output supplied as a prediction
+ * @param inMemory the baseline and an in-process pipeline with one thread per shard, which is the
+ *     upper bound for any chain on these CPUs
+ * @param prefill the prefill speed of the baseline and the chain
+ * @param sessions one session with a short prompt on the chain, and all sessions concurrently
+ * @param stages the workers' own timings, in route order
+ * @param workers the memory of each worker
  */
 public record BenchReport(
         BenchPlan plan,
@@ -38,15 +39,15 @@ public record BenchReport(
         List<WorkerMemory> workers) {
 
     /**
-     * What one worker measured of sessions that had the chain for themselves; medians of its latest
-     * 256 tokens, in microseconds.
+     * One worker's timings of sessions that ran alone: medians of its last 256 tokens. The
+     * component names are JSON keys.
      *
-     * @param id the worker
-     * @param firstBlock of its span
-     * @param decodeMicros computing a token (llama_decode)
-     * @param tokenMicros from the beginning of one computation to that of the next: once round
-     * @param outsideMicros of that time, what no stage computed; the head's only
-     * @param innerMicros of a token's time in the worker outside computing
+     * @param id the worker's id
+     * @param firstBlock the first block of its span
+     * @param decodeMicros the time in {@code llama_decode} per token
+     * @param tokenMicros the time between the starts of two decodes, which is one round trip
+     * @param outsideMicros the part of the round trip in which no stage computed; head only
+     * @param innerMicros the time that a token spent in the worker outside computation
      */
     public record StageTiming(
             String id,
@@ -57,28 +58,27 @@ public record BenchReport(
             int innerMicros) {}
 
     /**
-     * Where it ran.
+     * The machine that ran the benchmark.
      *
-     * @param cores processors the JVM sees
-     * @param processor its name, where the system tells
-     * @param loadBefore load average before the first measurement
+     * @param cores the processors available to the JVM
+     * @param processor the CPU model, if known
+     * @param loadBefore the load average before the first measurement
      */
     public record Machine(int cores, String processor, double loadBefore) {}
 
     /**
      * One worker's memory.
      *
-     * @param id the worker
-     * @param shardBytes bytes of its shard
-     * @param kvBytes bytes of its KV
-     * @param residentBytes what the system says it holds, after all measurements; 0 when unknown
+     * @param id the worker's id
+     * @param shardBytes the size of its shard
+     * @param kvBytes the size of its KV cache
+     * @param residentBytes its resident memory after all measurements; 0 if unknown
      */
     public record WorkerMemory(String id, long shardBytes, long kvBytes, long residentBytes) {}
 
     /**
-     * What passes per stage and token outside {@code llama_decode}: engine, link, network, and
-     * everything the head and the tail do about a token; the median. The head measures it, token by
-     * token.
+     * The median time per stage and token outside {@code llama_decode}: engine, link, network and
+     * the per-token work of head and tail. The head measures it for every token.
      */
     private double outsideMicros() {
         if (stages.isEmpty()) {
@@ -87,12 +87,12 @@ public record BenchReport(
         return stages.getFirst().outsideMicros() / (double) stages.size();
     }
 
-    /** What each stage of the chain adds to one token's time, slower computing included. */
+    /** The latency that each stage adds to a token, including slower computation. */
     private double hopMicros() {
         return 1e6 / decode.otherMedian() * (1 - decode.ratio()) / plan.stages();
     }
 
-    /** For people. */
+    /** Formats the results for the terminal. */
     public String table() {
         Table table = new Table("", "one process", "chain", "ratio", "middle half", "pairs");
         table.row(decode.cells("decode, tok/s"));
@@ -100,7 +100,7 @@ public record BenchReport(
         table.row(predicted.cells("the same, predicted, tok/s"));
         table.row(inMemory.cells("the same in memory, tok/s"));
         table.row(prefill.cells("prefill of %d tokens, tok/s".formatted(promptTokens)));
-        Table many =
+        Table concurrency =
                 new Table(
                         "",
                         "1 session",
@@ -108,16 +108,16 @@ public record BenchReport(
                         "ratio",
                         "middle half",
                         "pairs");
-        many.row(sessions.cells("chain, tok/s"));
+        concurrency.row(sessions.cells("chain, tok/s"));
         Table memory = new Table("worker", "shard MB", "KV MB", "resident MB", "beyond both MB");
         for (WorkerMemory worker : workers) {
-            long beyond = worker.residentBytes() - worker.shardBytes() - worker.kvBytes();
+            long overhead = worker.residentBytes() - worker.shardBytes() - worker.kvBytes();
             memory.row(
                     worker.id(),
                     mb(worker.shardBytes()),
                     mb(worker.kvBytes()),
                     mb(worker.residentBytes()),
-                    mb(beyond));
+                    mb(overhead));
         }
         return """
         %s, %d workers x %d thread(s) on loopback, beside one process x %d thread(s); llama.cpp %s
@@ -146,11 +146,11 @@ public record BenchReport(
                         stages.isEmpty() ? "?" : stages.getFirst().tokenMicros(),
                         String.join(
                                 " + ", stages.stream().map(s -> "" + s.decodeMicros()).toList()),
-                        many,
+                        concurrency,
                         memory);
     }
 
-    /** For programs. */
+    /** The results for JSON output. */
     public Map<String, Object> values() {
         Map<String, Object> values = new LinkedHashMap<>();
         values.put("plan", plan);

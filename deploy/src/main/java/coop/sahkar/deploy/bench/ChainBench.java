@@ -19,107 +19,110 @@ import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /**
- * Measures a chain of worker processes beside the same library computing the whole model in this
- * process. The two take turns, so that whatever else the machine does meets both.
+ * Benchmarks a chain of worker processes against the same library running the whole model in this
+ * process. Measurements alternate, so that background load affects both equally.
  */
 public final class ChainBench {
-    private static final String WORDS = "members lend their machines and the pool answers ";
+    private static final String PROMPT_TEXT = "members lend their machines and the pool answers ";
 
-    /** Until the JVMs have compiled what a token passes through. */
+    /** Enough for the JIT to compile the per-token code path. */
     private static final int WARM_UP_RUNS = 30;
 
-    /** Large models take their time, and leave the JVMs enough of it. */
+    /** Caps the warm-up for large models, which are slow enough to leave the JIT time anyway. */
     private static final long WARM_UP_NANOS = TimeUnit.SECONDS.toNanos(40);
 
-    /** Until they have compiled what many sessions at once pass through. */
-    private static final int CROWD_WARM_UP_RUNS = 4;
+    /** Enough for the JIT to compile the code path of concurrent sessions. */
+    private static final int CONCURRENT_WARM_UP_RUNS = 4;
 
-    /** Until they have compiled what a long prompt passes through. */
+    /** Enough for the JIT to compile the code path of long prompts. */
     private static final int LONG_WARM_UP_RUNS = 2;
 
-    private static final int LOOK_MILLIS = 250;
-    private static final int MOST_LOOKS = 40;
+    private static final int POLL_MILLIS = 250;
+    private static final int MAX_POLLS = 40;
 
-    /** Processor time of all processes together, between two looks, that is as good as none. */
+    /** Total CPU time of all processes between two polls that counts as idle. */
     private static final long IDLE_NANOS = TimeUnit.MILLISECONDS.toNanos(30);
 
     private final BenchPlan plan;
     private final LlamaLibrary library;
     private final Path model;
     private final ModelSizes sizes;
-    private final Consumer<String> step;
+    private final Consumer<String> progress;
 
     /**
      * Prepares a benchmark.
      *
-     * @param model the model of the plan's shape
-     * @param sizes of its parts
-     * @param step is told what is done next
+     * @param model a model file of the plan's shape
+     * @param sizes the sizes of the model's parts
+     * @param progress receives progress messages
      */
     public ChainBench(
             BenchPlan plan,
             LlamaLibrary library,
             Path model,
             ModelSizes sizes,
-            Consumer<String> step) {
+            Consumer<String> progress) {
         this.plan = plan;
         this.library = library;
         this.model = model;
         this.sizes = sizes;
-        this.step = step;
+        this.progress = progress;
     }
 
     /**
-     * Runs it against a pool that serves the model; takes a minute or several.
+     * Runs against a pool that serves the model; takes one or more minutes.
      *
-     * @throws BenchException in a sentence, if a run fails
+     * @throws BenchException if a run fails
      */
     public BenchReport run(DemoPool pool, InferenceClient client) throws InterruptedException {
         BenchReport.Machine machine =
                 new BenchReport.Machine(
                         Runtime.getRuntime().availableProcessors(),
-                        SystemInfo.processor(),
-                        SystemInfo.load());
+                        SystemInfo.cpuName(),
+                        SystemInfo.loadAverage());
         BenchClient chain = new BenchClient(client, pool.modelId());
-        try (BaselineModel whole =
+        try (BaselineModel baseline =
                         new BaselineModel(library, model, plan.threads(), plan.kvPositions());
-                InProcessPipeline parts =
-                        InProcessPipeline.cut(library, model, spans(pool), pool.folder(), plan)) {
-            String prompt = prompt(whole, plan.promptTokens());
-            String shorter = prompt(whole, 16);
-            Samples measured = new Samples();
-            warmUp(whole, chain, shorter, prompt);
-            pool.delay(plan.delayMillis());
+                InProcessPipeline pipeline =
+                        InProcessPipeline.create(
+                                library, model, spans(pool), pool.folder(), plan)) {
+            String prompt = prompt(baseline, plan.promptTokens());
+            String shortPrompt = prompt(baseline, 16);
+            Samples samples = new Samples();
+            warmUp(baseline, chain, shortPrompt, prompt);
+            pool.setDelay(plan.delayMillis());
             for (int round = 1; round <= plan.rounds(); round++) {
-                step.accept("round %d of %d".formatted(round, plan.rounds()));
-                for (int i = 1; i <= BenchPlan.CROWDS; i++) {
-                    double single = chain.together(List.of(shorter), plan.tokens());
-                    measured.sessions.add(
-                            single, chain.together(manyPrompts(shorter), plan.tokens()));
+                progress.accept("round %d of %d".formatted(round, plan.rounds()));
+                for (int i = 1; i <= BenchPlan.CONCURRENT_RUNS; i++) {
+                    double single = chain.concurrentThroughput(List.of(shortPrompt), plan.tokens());
+                    samples.sessions.add(
+                            single,
+                            chain.concurrentThroughput(
+                                    distinctPrompts(shortPrompt), plan.tokens()));
                 }
-                settle(pool);
-                pairs(whole, parts, chain, prompt, measured);
+                awaitJitIdle(pool);
+                measurePairs(baseline, pipeline, chain, prompt, samples);
             }
             pool.awaitIdle();
             return new BenchReport(
                     plan,
                     machine,
                     library.release(),
-                    whole.tokensOf(prompt),
-                    measured.decode.pairs(),
-                    measured.drafted.pairs(),
-                    measured.predicted.pairs(),
-                    measured.inMemory.pairs(),
-                    measured.prefill.pairs(),
-                    measured.sessions.pairs(),
-                    pace(pool),
+                    baseline.countTokens(prompt),
+                    samples.decode.pairs(),
+                    samples.drafted.pairs(),
+                    samples.predicted.pairs(),
+                    samples.inMemory.pairs(),
+                    samples.prefill.pairs(),
+                    samples.sessions.pairs(),
+                    stageTimings(pool),
                     memory(pool));
         } catch (StageException | IOException e) {
             throw new BenchException(String.valueOf(e.getMessage()), e);
         }
     }
 
-    /** What was measured in turns. */
+    /** The paired samples of each measurement. */
     private static final class Samples {
         final PairCollector decode = new PairCollector();
         final PairCollector drafted = new PairCollector();
@@ -130,86 +133,86 @@ public final class ChainBench {
     }
 
     /**
-     * Waits until the JVMs have compiled what the runs before gave them to compile, which would
-     * take a processor from what is measured next. Not for ever.
+     * Waits a bounded time for pending JIT compilation, which would take CPU time from the next
+     * measurement.
      */
-    private static void settle(DemoPool pool) throws InterruptedException {
+    private static void awaitJitIdle(DemoPool pool) throws InterruptedException {
         long before = -1;
-        for (int i = 0; i < MOST_LOOKS; i++) {
-            long used = SystemInfo.processorNanos(ProcessHandle.current().pid());
+        for (int i = 0; i < MAX_POLLS; i++) {
+            long used = SystemInfo.cpuNanos(ProcessHandle.current().pid());
             for (WorkerStatus worker : pool.workers()) {
-                used += SystemInfo.processorNanos(pool.pid(worker.getHello().getWorkerId()));
+                used += SystemInfo.cpuNanos(pool.pid(worker.getHello().getWorkerId()));
             }
             if (before >= 0 && used - before < IDLE_NANOS) {
                 return;
             }
             before = used;
-            TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
+            TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
     }
 
-    /** One process, the chain and the parts in memory, in turns. */
-    private void pairs(
-            BaselineModel whole,
-            InProcessPipeline parts,
+    /** Measures the baseline, the chain and the in-process pipeline alternately. */
+    private void measurePairs(
+            BaselineModel baseline,
+            InProcessPipeline pipeline,
             BenchClient chain,
             String prompt,
-            Samples measured)
+            Samples samples)
             throws StageException, InterruptedException {
-        int[] tokens = whole.tokens(prompt);
-        parts.prefill(tokens);
-        double prefill = whole.prefill(tokens);
+        int[] tokens = baseline.tokenize(prompt);
+        pipeline.prefill(tokens);
+        double prefill = baseline.prefill(tokens);
         List<Double> prefills = new ArrayList<>();
         for (int i = 1; i <= BenchPlan.DECODES; i++) {
-            double alone = whole.decode(plan.tokens());
-            Completion plain = chain.plain(prompt, plan.tokens());
+            double baselineSpeed = baseline.decode(plan.tokens());
+            Completion plain = chain.generate(prompt, plan.tokens());
             Speed chained = Speed.of(plain);
-            measured.decode.add(alone, chained.decode());
-            measured.drafted.add(alone, drafted(chain, prompt, ""));
-            measured.predicted.add(alone, drafted(chain, prompt, plain.text()));
-            measured.inMemory.add(alone, parts.decode(plan.tokens()));
+            samples.decode.add(baselineSpeed, chained.decode());
+            samples.drafted.add(baselineSpeed, draftedSpeed(chain, prompt, ""));
+            samples.predicted.add(baselineSpeed, draftedSpeed(chain, prompt, plain.text()));
+            samples.inMemory.add(baselineSpeed, pipeline.decode(plan.tokens()));
             prefills.add(chained.prefill());
         }
-        measured.prefill.add(prefill, Medians.of(prefills));
+        samples.prefill.add(prefill, Medians.of(prefills));
     }
 
-    private double drafted(BenchClient chain, String prompt, String prediction) {
-        return Speed.of(chain.drafted(prompt, plan.tokens(), prediction)).decode();
+    private double draftedSpeed(BenchClient chain, String prompt, String prediction) {
+        return Speed.of(chain.generateWithDrafts(prompt, plan.tokens(), prediction)).decode();
     }
 
-    private void warmUp(BaselineModel whole, BenchClient chain, String prompt, String longer)
+    private void warmUp(BaselineModel baseline, BenchClient chain, String prompt, String longPrompt)
             throws StageException, InterruptedException {
-        step.accept("warming up");
-        long begun = System.nanoTime();
-        var _ = whole.prefill(whole.tokens(prompt)) + whole.decode(plan.tokens());
-        for (int i = 0; i < WARM_UP_RUNS && System.nanoTime() - begun < WARM_UP_NANOS; i++) {
-            Completion answer = chain.plain(prompt, plan.tokens());
-            var _ = chain.drafted(prompt, plan.tokens(), answer.text());
+        progress.accept("warming up");
+        long startNanos = System.nanoTime();
+        var _ = baseline.prefill(baseline.tokenize(prompt)) + baseline.decode(plan.tokens());
+        for (int i = 0; i < WARM_UP_RUNS && System.nanoTime() - startNanos < WARM_UP_NANOS; i++) {
+            Completion completion = chain.generate(prompt, plan.tokens());
+            var _ = chain.generateWithDrafts(prompt, plan.tokens(), completion.text());
         }
-        for (int i = 0; i < CROWD_WARM_UP_RUNS; i++) {
-            chain.together(manyPrompts(prompt), plan.tokens());
+        for (int i = 0; i < CONCURRENT_WARM_UP_RUNS; i++) {
+            chain.concurrentThroughput(distinctPrompts(prompt), plan.tokens());
         }
         for (int i = 0; i < LONG_WARM_UP_RUNS; i++) {
-            var _ = chain.plain(longer, plan.tokens());
+            var _ = chain.generate(longPrompt, plan.tokens());
         }
     }
 
-    private static String prompt(BaselineModel whole, int tokens) {
-        StringBuilder text = new StringBuilder(WORDS);
-        while (whole.tokensOf(text.toString()) < tokens) {
-            text.append(WORDS);
+    private static String prompt(BaselineModel baseline, int tokens) {
+        StringBuilder text = new StringBuilder(PROMPT_TEXT);
+        while (baseline.countTokens(text.toString()) < tokens) {
+            text.append(PROMPT_TEXT);
         }
-        while (whole.tokensOf(text.toString()) > tokens && text.length() > 1) {
+        while (baseline.countTokens(text.toString()) > tokens && text.length() > 1) {
             text.setLength(text.length() - 1);
         }
         return text.toString();
     }
 
-    private List<String> manyPrompts(String prompt) {
+    private List<String> distinctPrompts(String prompt) {
         return IntStream.range(0, plan.sessions()).mapToObj(i -> prompt + " " + i).toList();
     }
 
-    /** What the workers hold, in the order of the chain. */
+    /** The workers' spans, in route order. */
     private static List<Span> spans(DemoPool pool) {
         return pool.workers().stream()
                 .flatMap(worker -> worker.getShardsList().stream())
@@ -218,8 +221,8 @@ public final class ChainBench {
                 .toList();
     }
 
-    /** What the workers measured themselves, in the order of the chain. */
-    private static List<BenchReport.StageTiming> pace(DemoPool pool) {
+    /** The workers' own timings, in route order. */
+    private static List<BenchReport.StageTiming> stageTimings(DemoPool pool) {
         return pool.workers().stream()
                 .flatMap(worker ->
                         worker.getShardsList().stream()

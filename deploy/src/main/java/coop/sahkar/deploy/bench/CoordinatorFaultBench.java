@@ -15,40 +15,42 @@ import java.util.function.Consumer;
 import java.util.random.RandomGenerator;
 
 /**
- * Kills coordinators, the leader every other time, while many answers run and the log is written,
- * and starts each again after a while.
+ * Kills coordinators, the leader every other time, while many generations run and the Raft log is
+ * written, and restarts each after a while.
  */
 public final class CoordinatorFaultBench {
-    private static final int QUIET_SECONDS = 180;
-    private static final int ELECTION_SECONDS = 30;
+    private static final int WARM_UP_TIMEOUT_SECONDS = 180;
+    private static final int ELECTION_TIMEOUT_SECONDS = 30;
     private static final int POLL_MILLIS = 10;
-    private static final int LEAST_AWAY_MILLIS = 500;
-    private static final int MOST_AWAY_MILLIS = 2_000;
+    private static final int MIN_DOWNTIME_MILLIS = 500;
+    private static final int MAX_DOWNTIME_MILLIS = 2_000;
 
     private final ClusterPool pool;
-    private final int readers;
+    private final int concurrency;
     private final int tokens;
     private final RandomGenerator random;
     private final Consumer<String> step;
     private final UsageChecker usage;
     private final List<Double> electionMillis = new ArrayList<>();
-    private final List<Double> returnMillis = new ArrayList<>();
-    private int leaders;
+    private final List<Double> recoveryMillis = new ArrayList<>();
+    private int leaderKills;
 
     /**
-     * @param pool serves a model
-     * @param readers answers at once
-     * @param tokens most of each answer
-     * @param step is told what is done next
+     * Creates the benchmark.
+     *
+     * @param pool a pool that serves a model
+     * @param concurrency the number of concurrent generations
+     * @param tokens the maximum completion length
+     * @param step receives progress messages
      */
     public CoordinatorFaultBench(
             ClusterPool pool,
-            int readers,
+            int concurrency,
             int tokens,
             RandomGenerator random,
             Consumer<String> step) {
         this.pool = pool;
-        this.readers = readers;
+        this.concurrency = concurrency;
         this.tokens = tokens;
         this.random = random;
         this.step = step;
@@ -56,91 +58,102 @@ public final class CoordinatorFaultBench {
     }
 
     /**
-     * What is to be done.
+     * The parameters of a run.
      *
-     * @param changeMembers whether coordinators join and are removed first, from one to five to
-     *     three
-     * @param rounds how many are killed
-     * @param most time after which no more are
-     * @param learned answers of each reader that tell which texts are right
-     * @param control answers of each reader, after that, that tell how often texts differ
-     *     undisturbed
+     * @param changeMembers whether to first grow the group from one to five coordinators and shrink
+     *     it to three
+     * @param rounds the number of kills
+     * @param timeLimit the time after which no further kill starts
+     * @param baselineCompletions completions per client that establish the baseline texts
+     * @param controlCompletions further completions per client that measure how often texts differ
+     *     without faults
      */
     public record Campaign(
-            boolean changeMembers, int rounds, Duration most, int learned, int control) {}
+            boolean changeMembers,
+            int rounds,
+            Duration timeLimit,
+            int baselineCompletions,
+            int controlCompletions) {}
 
-    /** Runs one; some seconds for each round. */
+    /** Runs a campaign; each round takes a few seconds. */
     public CoordinatorFaultReport run(Campaign campaign) throws InterruptedException {
         List<InferenceClient> clients = clients();
         try (LogWriteProbe commands = new LogWriteProbe(pool, step)) {
-            GenerationLoad steady =
-                    new GenerationLoad(clients, pool.modelId(), readers, tokens, step);
-            steady.start();
+            GenerationLoad load =
+                    new GenerationLoad(clients, pool.modelId(), concurrency, tokens, step);
+            load.start();
             step.accept("answers without kills, to know their texts");
-            await(steady, campaign.learned());
-            steady.enter(GenerationLoad.Phase.CONTROL);
-            await(steady, campaign.control());
-            GenerationLoad.PhaseResult control = steady.enter(GenerationLoad.Phase.STRUCK);
-            long term = term();
+            awaitCompletions(load, campaign.baselineCompletions());
+            load.enterPhase(GenerationLoad.Phase.CONTROL);
+            awaitCompletions(load, campaign.controlCompletions());
+            GenerationLoad.PhaseResult control = load.enterPhase(GenerationLoad.Phase.FAULTS);
+            long term = highestTerm();
             commands.start();
             if (campaign.changeMembers()) {
                 changeMembers(commands);
             }
             int done = rounds(campaign);
-            GenerationLoad.PhaseResult seen = steady.end();
-            commands.end();
-            long elections = term() - term;
+            GenerationLoad.PhaseResult underFaults = load.stop();
+            commands.stop();
+            long elections = highestTerm() - term;
             step.accept("comparing the books with what was generated");
-            UsageChecker.Comparison books =
-                    usage.compare(steady.answered(), steady.received(), (long) done * readers);
+            UsageChecker.Comparison ledger =
+                    usage.compare(
+                            load.startedCompletions(),
+                            load.receivedTokens(),
+                            (long) done * concurrency);
             step.accept("judging answers in other words");
-            CompletionVerifier witness =
+            CompletionVerifier verifier =
                     new CompletionVerifier(pool.channel(pool.ids().getFirst()));
             return new CoordinatorFaultReport(
                     pool.ids().size(),
-                    readers,
+                    concurrency,
                     done,
-                    leaders,
+                    leaderKills,
                     elections,
                     electionMillis,
-                    returnMillis,
+                    recoveryMillis,
                     control,
-                    seen,
-                    judge(witness, steady.others()),
+                    underFaults,
+                    judge(verifier, load.divergedSamples()),
                     CoordinatorFaultReport.Commands.of(commands),
-                    books);
+                    ledger);
         } finally {
             clients.forEach(InferenceClient::close);
         }
     }
 
     private static VerdictSummary judge(
-            CompletionVerifier witness, List<GenerationLoad.DivergedSample> others) {
+            CompletionVerifier verifier, List<GenerationLoad.DivergedSample> diverged) {
         return new VerdictSummary(
-                others.stream()
-                        .map(other -> witness.judge(other.asked(), other.known(), other.answer()))
+                diverged.stream()
+                        .map(sample ->
+                                verifier.judge(
+                                        sample.request(),
+                                        sample.baselineTexts(),
+                                        sample.completion()))
                         .toList());
     }
 
     private int rounds(Campaign campaign) throws InterruptedException {
-        long begun = System.nanoTime();
+        long startNanos = System.nanoTime();
         int done = 0;
-        while (done < campaign.rounds() && System.nanoTime() - begun < campaign.most().toNanos()) {
-            round(++done, campaign.rounds());
-            usage.look();
+        while (done < campaign.rounds()
+                && System.nanoTime() - startNanos < campaign.timeLimit().toNanos()) {
+            runRound(++done, campaign.rounds());
+            usage.poll();
         }
         return done;
     }
 
-    /** The highest term that any coordinator knows. */
-    private long term() {
+    private long highestTerm() {
         return pool.ids().stream()
                 .mapToLong(id -> pool.group(id).map(GroupReply::getTerm).orElse(0L))
                 .max()
                 .orElse(0);
     }
 
-    /** One for each coordinator, which it asks first; the others it knows too. */
+    /** Creates one client per coordinator; each prefers its own and fails over to the others. */
     private List<InferenceClient> clients() {
         List<InferenceClient> clients = new ArrayList<>();
         List<String> gateways = new ArrayList<>(pool.gateways());
@@ -151,97 +164,99 @@ public final class CoordinatorFaultBench {
         return clients;
     }
 
-    private static void await(GenerationLoad steady, int answers) throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(QUIET_SECONDS);
-        while (!steady.heard(answers)) {
-            if (System.nanoTime() > end) {
+    private static void awaitCompletions(GenerationLoad load, int completions)
+            throws InterruptedException {
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(WARM_UP_TIMEOUT_SECONDS);
+        while (!load.hasCompleted(completions)) {
+            if (System.nanoTime() > deadline) {
                 throw new BenchException(
                         "The readers did not get %d answers each in %d s."
-                                .formatted(answers, QUIET_SECONDS));
+                                .formatted(completions, WARM_UP_TIMEOUT_SECONDS));
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
     }
 
-    /** One, three, five, three; the leader is the first that goes. */
+    /** Grows the group from one to five, then removes the leader twice. */
     private void changeMembers(LogWriteProbe commands) throws InterruptedException {
         for (String id : List.of("c2", "c3", "c4", "c5")) {
-            long begun = System.nanoTime();
+            long startNanos = System.nanoTime();
             pool.add(id);
-            told(id + " has joined", begun, commands);
+            reportChange(id + " has joined", startNanos, commands);
         }
         for (int i = 0; i < 2; i++) {
             String leader = pool.leader();
-            long begun = System.nanoTime();
+            long startNanos = System.nanoTime();
             pool.remove(leader.isEmpty() ? pool.ids().getFirst() : leader);
-            told(leader + ", which led, is removed", begun, commands);
+            reportChange(leader + ", which led, is removed", startNanos, commands);
         }
     }
 
-    private void told(String what, long begunNanos, LogWriteProbe commands) {
+    private void reportChange(String change, long startNanos, LogWriteProbe commands) {
         step.accept(
                 "%s, in %.0f ms; the slowest command until now took %.0f ms"
                         .formatted(
-                                what,
-                                (System.nanoTime() - begunNanos) / 1e6,
+                                change,
+                                (System.nanoTime() - startNanos) / 1e6,
                                 commands.waitMillis().stream()
                                         .mapToDouble(Double::doubleValue)
                                         .max()
                                         .orElse(0)));
     }
 
-    private void round(int number, int of) throws InterruptedException {
+    private void runRound(int number, int total) throws InterruptedException {
         String leader = pool.leader();
         boolean aimAtLeader = number % 2 == 1;
-        List<String> others = pool.ids().stream().filter(id -> !id.equals(leader)).toList();
+        List<String> followers = pool.ids().stream().filter(id -> !id.equals(leader)).toList();
         String target =
                 aimAtLeader && !leader.isEmpty()
                         ? leader
-                        : others.get(random.nextInt(others.size()));
+                        : followers.get(random.nextInt(followers.size()));
         long term = pool.group(target).map(GroupReply::getTerm).orElse(0L);
-        long killed = System.nanoTime();
+        long killNanos = System.nanoTime();
         pool.kill(target);
         double election = 0;
         if (target.equals(leader)) {
-            leaders++;
-            election = awaitLeader(target, term, killed);
+            leaderKills++;
+            election = awaitLeader(target, term, killNanos);
             electionMillis.add(election);
         }
-        TimeUnit.MILLISECONDS.sleep(random.nextInt(LEAST_AWAY_MILLIS, MOST_AWAY_MILLIS));
+        TimeUnit.MILLISECONDS.sleep(random.nextInt(MIN_DOWNTIME_MILLIS, MAX_DOWNTIME_MILLIS));
         long started = System.nanoTime();
-        pool.revive(target);
-        double back = (System.nanoTime() - started) / 1e6;
-        returnMillis.add(back);
+        pool.restart(target);
+        double recovery = (System.nanoTime() - started) / 1e6;
+        recoveryMillis.add(recovery);
         step.accept(
                 "%d of %d: %s%s, back in %.0f ms"
                         .formatted(
                                 number,
-                                of,
+                                total,
                                 target,
                                 target.equals(leader)
                                         ? ", which led; a new leader after %.0f ms"
                                                 .formatted(election)
                                         : "",
-                                back));
+                                recovery));
     }
 
-    private double awaitLeader(String without, long beforeTerm, long sinceNanos)
+    private double awaitLeader(String killedId, long beforeTerm, long sinceNanos)
             throws InterruptedException {
-        List<String> left = pool.ids().stream().filter(id -> !id.equals(without)).toList();
-        long end = sinceNanos + TimeUnit.SECONDS.toNanos(ELECTION_SECONDS);
-        while (System.nanoTime() < end) {
-            for (String id : left) {
+        List<String> survivors = pool.ids().stream().filter(id -> !id.equals(killedId)).toList();
+        long deadline = sinceNanos + TimeUnit.SECONDS.toNanos(ELECTION_TIMEOUT_SECONDS);
+        while (System.nanoTime() < deadline) {
+            for (String id : survivors) {
                 Optional<GroupReply> group = pool.group(id);
                 if (group.isPresent()
                         && group.get().getTerm() > beforeTerm
                         && !group.get().getLeaderId().isEmpty()
-                        && !group.get().getLeaderId().equals(without)) {
+                        && !group.get().getLeaderId().equals(killedId)) {
                     return (System.nanoTime() - sinceNanos) / 1e6;
                 }
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
         throw new BenchException(
-                "No new leader in %d s after %s was killed.".formatted(ELECTION_SECONDS, without));
+                "No new leader in %d s after %s was killed."
+                        .formatted(ELECTION_TIMEOUT_SECONDS, killedId));
     }
 }

@@ -8,72 +8,82 @@ import java.util.Locale;
 import java.util.Map;
 
 /**
- * What became of answers and of the log while coordinators were killed.
+ * The effects of coordinator kills on generations and on the Raft log.
  *
- * @param coordinators how many there were
- * @param readers answers that ran at once
- * @param rounds kills
- * @param leaders how many of these hit the leader
- * @param elections terms that began meanwhile
- * @param electionMillis from the kill of a leader to the word of another coordinator that a new one
- *     leads
- * @param returnMillis from the start of a killed coordinator until it served again
- * @param control what the readers saw while nothing was done
- * @param seen what the readers saw from then on
- * @param verdicts on answers in other words
- * @param commands what became of what was written
- * @param books what was posted beside what was generated
+ * @param coordinators the number of coordinators
+ * @param concurrency the number of concurrent generations
+ * @param rounds the number of kills
+ * @param leaderKills how many kills hit the leader
+ * @param elections the number of terms that began during the run
+ * @param electionMillis the times from killing a leader until another coordinator reports a new one
+ * @param recoveryMillis the times from restarting a coordinator until it serves again
+ * @param control the clients' results without faults
+ * @param underFaults the clients' results under faults
+ * @param verdicts the verdicts on diverged completions
+ * @param commands the outcome of the log writes
+ * @param ledger posted usage compared with generated tokens
  */
 public record CoordinatorFaultReport(
         int coordinators,
-        int readers,
+        int concurrency,
         int rounds,
-        int leaders,
+        int leaderKills,
         long elections,
         List<Double> electionMillis,
-        List<Double> returnMillis,
+        List<Double> recoveryMillis,
         GenerationLoad.PhaseResult control,
-        GenerationLoad.PhaseResult seen,
+        GenerationLoad.PhaseResult underFaults,
         VerdictSummary verdicts,
         Commands commands,
-        UsageChecker.Comparison books) {
+        UsageChecker.Comparison ledger) {
 
     /**
-     * Commands that were written.
+     * The outcome of the log writes.
      *
-     * @param acknowledged how many were
-     * @param lost those among them that some coordinator did not know at the end
-     * @param refused tries in vain
-     * @param gapMillis the longest time in which none was acknowledged
-     * @param waitMillis how long each took
+     * @param acknowledged the number of acknowledged commands
+     * @param lost how many of them some coordinator did not have at the end
+     * @param failedAttempts the number of failed attempts
+     * @param gapMillis the longest time without an acknowledgement
+     * @param waitMillis the latency of each command
      */
     record Commands(
-            int acknowledged, int lost, int refused, double gapMillis, List<Double> waitMillis) {
+            int acknowledged,
+            int lost,
+            int failedAttempts,
+            double gapMillis,
+            List<Double> waitMillis) {
         static Commands of(LogWriteProbe commands) {
             return new Commands(
                     commands.acknowledged(),
                     commands.lost().size(),
-                    commands.refused(),
+                    commands.failedAttempts(),
                     commands.longestGapMillis(),
                     commands.waitMillis());
         }
     }
 
-    /** Whether everything was as promised. */
-    public boolean whole() {
-        return control.broken() + control.torn() + seen.broken() + seen.torn() == 0
-                && verdicts.wrong() == 0
+    /**
+     * True if no completion failed or was wrong, no acknowledged command was lost, and no usage was
+     * posted twice.
+     */
+    public boolean passed() {
+        return control.failed()
+                                + control.outOfOrder()
+                                + underFaults.failed()
+                                + underFaults.outOfOrder()
+                        == 0
+                && verdicts.wrongCount() == 0
                 && commands.lost() == 0
-                && books.once();
+                && ledger.hasNoDuplicates();
     }
 
-    /** For people. */
+    /** Formats the report for the terminal. */
     public String table() {
         Table table = new Table("MILLISECONDS", "P50", "P95", "P99", "LONGEST", "OF");
-        row(table, "until a new leader is known", electionMillis);
-        row(table, "until a killed one serves again", returnMillis);
-        row(table, "longest pause of each answer", seen.pauseMillis());
-        row(table, "until a command is acknowledged", commands.waitMillis());
+        addRow(table, "until a new leader is known", electionMillis);
+        addRow(table, "until a killed one serves again", recoveryMillis);
+        addRow(table, "longest pause of each answer", underFaults.pauseMillis());
+        addRow(table, "until a command is acknowledged", commands.waitMillis());
         return ("%d coordinators, %d readers at once, %d killed, %d of them the leader; %d terms began%n"
                         + "answers: %d whole, %d broken, %d with a token missing or doubled%n"
                         + "in other words: %d of them, and of %d undisturbed ones %d; the tokens where %d of these part%n"
@@ -82,79 +92,80 @@ public record CoordinatorFaultReport(
                         + "usage: %d batches, %d doubled; %.4f of what was generated is posted%n%n%s")
                 .formatted(
                         coordinators,
-                        readers,
+                        concurrency,
                         rounds,
-                        leaders,
+                        leaderKills,
                         elections,
-                        seen.finished(),
-                        seen.broken(),
-                        seen.torn(),
-                        seen.otherWords(),
+                        underFaults.finished(),
+                        underFaults.failed(),
+                        underFaults.outOfOrder(),
+                        underFaults.diverged(),
                         control.finished(),
-                        control.otherWords(),
+                        control.diverged(),
                         verdicts.gaps().size(),
                         Quantiles.of(1, verdicts.gaps()),
                         Quantiles.of(0.5, verdicts.gaps()),
-                        verdicts.wrong(),
+                        verdicts.wrongCount(),
                         commands.acknowledged(),
                         commands.lost(),
-                        commands.refused(),
+                        commands.failedAttempts(),
                         commands.gapMillis(),
-                        books.batches(),
-                        books.doubled(),
-                        books.postedPart(),
+                        ledger.batches(),
+                        ledger.duplicates(),
+                        ledger.postedFraction(),
                         table);
     }
 
-    private static void row(Table table, String what, List<Double> millis) {
+    private static void addRow(Table table, String label, List<Double> millis) {
         table.row(
-                what,
-                shown(Quantiles.of(0.5, millis)),
-                shown(Quantiles.of(0.95, millis)),
-                shown(Quantiles.of(0.99, millis)),
-                shown(Quantiles.of(1, millis)),
+                label,
+                formatMillis(Quantiles.of(0.5, millis)),
+                formatMillis(Quantiles.of(0.95, millis)),
+                formatMillis(Quantiles.of(0.99, millis)),
+                formatMillis(Quantiles.of(1, millis)),
                 millis.size());
     }
 
-    private static String shown(double millis) {
+    private static String formatMillis(double millis) {
         return String.format(Locale.ROOT, "%.0f", millis);
     }
 
-    /** For programs. */
+    /** The fields for JSON output. */
     public Map<String, Object> values() {
         Map<String, Object> values = new LinkedHashMap<>();
         values.put("coordinators", coordinators);
-        values.put("readers", readers);
+        values.put("readers", concurrency);
         values.put("rounds", rounds);
-        values.put("leaders_killed", leaders);
+        values.put("leaders_killed", leaderKills);
         values.put("elections", elections);
-        values.put("answers_whole", seen.finished());
-        values.put("answers_broken", seen.broken());
-        values.put("answers_torn", seen.torn());
-        values.put("answers_in_other_words", seen.otherWords());
+        values.put("answers_whole", underFaults.finished());
+        values.put("answers_broken", underFaults.failed());
+        values.put("answers_torn", underFaults.outOfOrder());
+        values.put("answers_in_other_words", underFaults.diverged());
         values.put("undisturbed_whole", control.finished());
-        values.put("undisturbed_in_other_words", control.otherWords());
+        values.put("undisturbed_in_other_words", control.diverged());
         values.put("other_words_gap_largest", Quantiles.of(1, verdicts.gaps()));
-        values.put("other_words_unlikely", verdicts.wrong());
-        put(values, "pause", seen.pauseMillis());
-        put(values, "election", electionMillis);
-        put(values, "return", returnMillis);
-        put(values, "command", commands.waitMillis());
+        values.put("other_words_unlikely", verdicts.wrongCount());
+        putQuantiles(values, "pause", underFaults.pauseMillis());
+        putQuantiles(values, "election", electionMillis);
+        putQuantiles(values, "return", recoveryMillis);
+        putQuantiles(values, "command", commands.waitMillis());
         values.put("commands_acknowledged", commands.acknowledged());
         values.put("commands_lost", commands.lost());
-        values.put("commands_refused", commands.refused());
+        values.put("commands_refused", commands.failedAttempts());
         values.put("commands_gap_millis", commands.gapMillis());
-        values.put("usage_batches", books.batches());
-        values.put("usage_doubled", books.doubled());
-        values.put("usage_posted_micros", books.postedMicros());
-        values.put("usage_generated_micros", books.generatedMicros());
+        values.put("usage_batches", ledger.batches());
+        values.put("usage_doubled", ledger.duplicates());
+        values.put("usage_posted_micros", ledger.postedMicros());
+        values.put("usage_generated_micros", ledger.generatedMicros());
         return values;
     }
 
-    private static void put(Map<String, Object> values, String what, List<Double> millis) {
-        values.put(what + "_p50_millis", Quantiles.of(0.5, millis));
-        values.put(what + "_p95_millis", Quantiles.of(0.95, millis));
-        values.put(what + "_p99_millis", Quantiles.of(0.99, millis));
-        values.put(what + "_longest_millis", Quantiles.of(1, millis));
+    private static void putQuantiles(
+            Map<String, Object> values, String label, List<Double> millis) {
+        values.put(label + "_p50_millis", Quantiles.of(0.5, millis));
+        values.put(label + "_p95_millis", Quantiles.of(0.95, millis));
+        values.put(label + "_p99_millis", Quantiles.of(0.99, millis));
+        values.put(label + "_longest_millis", Quantiles.of(1, millis));
     }
 }

@@ -8,11 +8,11 @@ import coop.sahkar.client.InferenceRequest;
 import java.util.List;
 
 /**
- * How much faster answers of a model whose words mean something come with drafts: each question is
- * asked twice, once with a token for each trip round the ring.
+ * Measures the speedup of speculative decoding with a trained model. Each prompt runs twice, with
+ * and without draft tokens.
  */
 public final class DraftBench {
-    private static final List<String> QUESTIONS =
+    private static final List<String> PROMPTS =
             List.of(
                     "Tell me a story about a fox.",
                     "What is a worker?",
@@ -25,44 +25,44 @@ public final class DraftBench {
 
     private final InferenceClient client;
     private final String model;
-    private final int answerTokens;
+    private final int maxTokens;
 
     /**
-     * What was measured.
+     * The results. The component names are JSON keys.
      *
-     * @param speeds tokens per second, a token for each trip and with drafts
-     * @param same answers that said the same both ways
+     * @param speeds tokens per second without and with draft tokens
+     * @param same the number of completions that were identical in both modes
      */
     public record Result(PairedSpeeds speeds, int same) {}
 
-    public DraftBench(InferenceClient client, String model, int answerTokens) {
-        this.answerTokens = answerTokens;
+    public DraftBench(InferenceClient client, String model, int maxTokens) {
+        this.maxTokens = maxTokens;
         this.client = client;
         this.model = model;
     }
 
-    /** Asks all questions so many times. */
+    /** Runs every prompt {@code rounds} times. */
     public Result run(int rounds) {
         PairCollector speeds = new PairCollector();
         int same = 0;
-        for (int i = 0; i < rounds * QUESTIONS.size(); i++) {
-            String question = QUESTIONS.get(i % QUESTIONS.size());
-            Completion plain = ask(question, false);
-            Completion drafted = ask(question, true);
+        for (int i = 0; i < rounds * PROMPTS.size(); i++) {
+            String prompt = PROMPTS.get(i % PROMPTS.size());
+            Completion plain = complete(prompt, false);
+            Completion drafted = complete(prompt, true);
             speeds.add(Speed.of(plain).decode(), Speed.of(drafted).decode());
             same += plain.text().equals(drafted.text()) ? 1 : 0;
         }
         return new Result(speeds.pairs(), same);
     }
 
-    private Completion ask(String question, boolean drafts) {
+    private Completion complete(String prompt, boolean drafts) {
         GenerationOptions options =
                 GenerationOptions.builder()
                         .temperature(0)
-                        .maxTokens(answerTokens)
+                        .maxTokens(maxTokens)
                         .drafts(drafts)
                         .build();
         return client.complete(
-                InferenceRequest.chat(model, List.of(ChatMessage.user(question))).with(options));
+                InferenceRequest.chat(model, List.of(ChatMessage.user(prompt))).with(options));
     }
 }

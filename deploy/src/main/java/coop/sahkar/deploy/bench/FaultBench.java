@@ -28,56 +28,64 @@ import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Strikes workers in the middle of answers, head, middle and tail in turn, and measures how long
- * the reader waits and whether the text is what it would have been.
+ * Injects faults into workers during generation (head, middle and tail in turn), and measures the
+ * stall that the client sees and whether the text matches the baseline.
  */
 public final class FaultBench implements AutoCloseable {
-    /** Of the first answer, whose length in seconds nobody knows. */
+    /** The timeout of the first generation, whose duration is unknown. */
     private static final Duration TIMEOUT = Duration.ofMinutes(10);
 
-    /** A struck answer may take as many times as long as an unbroken one, and a while beside. */
-    private static final int SLOWER = 5;
+    /**
+     * A generation with a fault may take this many times as long as the baseline, plus {@link
+     * #REPAIR_ALLOWANCE}.
+     */
+    private static final int MAX_SLOWDOWN = 5;
 
-    private static final Duration REPAIR = Duration.ofSeconds(90);
+    private static final Duration REPAIR_ALLOWANCE = Duration.ofSeconds(90);
 
-    /** Until the JVMs have compiled what a token passes through. */
+    /** Enough for the JIT to compile the token path. */
     private static final int WARM_UP_RUNS = 12;
 
-    /** Large models take their time, and leave the JVMs enough of it. */
+    /** Limits the warm-up for large models, whose runs give the JIT enough time anyway. */
     private static final long WARM_UP_NANOS = TimeUnit.SECONDS.toNanos(40);
 
-    /** A blow falls at any moment of a token's way round the ring, which takes so long at least. */
-    private static final long LEAST_LATER_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+    /**
+     * A fault is delayed by a random part of one token's round trip, which is taken to be at least
+     * this long.
+     */
+    private static final long MIN_JITTER_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
-    /** Besides one for each that is felt, so many blows may come too late. */
-    private static final int MOST_LATE = 10;
+    /**
+     * How many faults may come too late to have an effect, in addition to one per requested fault.
+     */
+    private static final int MAX_LATE_FAULTS = 10;
 
-    /** More rows than these computed again by stages that stayed are worth a word. */
-    private static final int FEW_ROWS = 8;
+    /** Rows recomputed by surviving stages are reported above this count. */
+    private static final int RECOMPUTED_ROWS_THRESHOLD = 8;
 
     private final DemoPool pool;
     private final InferenceClient client;
     private final ManagedChannel channel;
-    private final FaultPrompt story;
-    private final FaultType blow;
+    private final FaultPrompt promptStyle;
+    private final FaultType faultType;
     private final int tokens;
     private final RandomGenerator random;
     private final Consumer<String> step;
 
-    /** What may happen to a worker. */
+    /** The kinds of injected faults. The constant names appear in JSON output. */
     public enum FaultType {
-        /** Its process is killed. */
+        /** The worker is killed with SIGKILL. */
         KILL,
-        /** Its process is told to leave, as by Ctrl-C. */
+        /** The worker drains on SIGTERM, as on Ctrl-C. */
         LEAVE,
-        /** Its process is stopped, and keeps its connections. */
+        /** The worker is suspended with SIGSTOP; its connections stay open. */
         STOP,
-        /** What it sends to the next stage is lost; behind the tail comes the head. */
+        /** The worker's traffic to the next stage (from the tail, to the head) is dropped. */
         CUT
     }
 
-    /** A reader's silence, from one token to the next. */
-    private record Gap(long beganNanos, long endedNanos) {
+    /** The interval between two consecutive tokens at the client. */
+    private record Gap(long startNanos, long endNanos) {
         static final Gap NONE = new Gap(0, 0);
 
         Gap orLonger(Gap other) {
@@ -85,21 +93,21 @@ public final class FaultBench implements AutoCloseable {
         }
 
         long nanos() {
-            return endedNanos - beganNanos;
+            return endNanos - startNanos;
         }
     }
 
-    /** An answer as its reader saw it; without a completion if it broke off. */
+    /** A generation as the client observed it; the completion is empty if it failed. */
     private record Generation(
             Optional<Completion> completion, List<Integer> positions, List<Gap> gaps) {
         String text() {
             return completion.map(Completion::text).orElse("");
         }
 
-        /** The longest silence that ended after that moment. */
+        /** The longest gap that ended after the given time. */
         Gap longestSince(long nanos) {
             return gaps.stream()
-                    .filter(gap -> gap.endedNanos() - nanos > 0)
+                    .filter(gap -> gap.endNanos() - nanos > 0)
                     .reduce(Gap.NONE, Gap::orLonger);
         }
 
@@ -108,199 +116,205 @@ public final class FaultBench implements AutoCloseable {
         }
     }
 
-    /** Whom to strike, after which token, and so long after that. */
-    private record Plan(int stage, int afterTokens, long laterNanos) {}
+    /** Which stage to hit, after how many tokens, and with what additional delay. */
+    private record Plan(int stage, int afterTokens, long delayNanos) {}
 
-    /** A blow that has fallen, on a stage of the route as it was then. */
+    /** An injected fault: its time, the route at that time, and the affected worker. */
     private record Injection(long nanos, List<RouteStage> route, String worker) {}
 
     /**
-     * @param pool serves the model twice over
-     * @param story that answers go on with
-     * @param tokens of each answer
-     * @param step is told what is done next
+     * Creates the benchmark.
+     *
+     * @param pool a pool with two replicas of every shard
+     * @param promptStyle the kind of prompt
+     * @param tokens the maximum completion length
+     * @param step receives progress messages
      */
     public FaultBench(
             DemoPool pool,
             InferenceClient client,
-            FaultPrompt story,
-            FaultType blow,
+            FaultPrompt promptStyle,
+            FaultType faultType,
             int tokens,
             RandomGenerator random,
             Consumer<String> step) {
         this.pool = pool;
         this.client = client;
         this.channel = NettyChannelBuilder.forTarget(pool.address()).usePlaintext().build();
-        this.story = story;
-        this.blow = blow;
+        this.promptStyle = promptStyle;
+        this.faultType = faultType;
         this.tokens = tokens;
         this.random = random;
         this.step = step;
     }
 
     /**
-     * Runs it; a few seconds for each blow, until the struck worker is back.
+     * Runs the benchmark; each fault takes a few seconds, until its worker has recovered.
      *
-     * @param blows how many
-     * @param most time after which no more fall
-     * @param contextTokens about how many tokens the prompt has
-     * @param stages of a route
+     * @param faults the number of faults
+     * @param timeLimit the time after which no further fault is injected
+     * @param contextTokens the approximate prompt length
+     * @param stages the number of stages in a route
      */
-    public FaultReport run(int blows, Duration most, int contextTokens, int stages)
+    public FaultReport run(int faults, Duration timeLimit, int contextTokens, int stages)
             throws InterruptedException {
-        long begun = System.nanoTime();
-        InferenceRequest asked = asked(contextTokens);
+        long startNanos = System.nanoTime();
+        InferenceRequest request = requestOfLength(contextTokens);
         step.accept("warming up");
-        Generation calm = generate(asked, null);
-        for (int i = 0; i < WARM_UP_RUNS && System.nanoTime() - begun < WARM_UP_NANOS; i++) {
-            calm = generate(asked, null);
+        Generation baseline = generate(request, null);
+        for (int i = 0; i < WARM_UP_RUNS && System.nanoTime() - startNanos < WARM_UP_NANOS; i++) {
+            baseline = generate(request, null);
         }
-        long answerNanos = calm.gaps().stream().mapToLong(Gap::nanos).sum();
-        InferenceRequest patient =
-                asked.with(greedy(tokens, REPAIR.plusNanos(SLOWER * answerNanos)));
-        int answer = calm.positions().size();
-        if (answer < 4) {
+        long baselineNanos = baseline.gaps().stream().mapToLong(Gap::nanos).sum();
+        InferenceRequest withTimeout =
+                request.with(
+                        greedy(tokens, REPAIR_ALLOWANCE.plusNanos(MAX_SLOWDOWN * baselineNanos)));
+        int baselineTokens = baseline.positions().size();
+        if (baselineTokens < 4) {
             throw new BenchException(
                     "The model ends its answer after %d tokens; there is no middle to strike in."
-                            .formatted(answer));
+                            .formatted(baselineTokens));
         }
-        List<FaultReport.Trial> strikes = new ArrayList<>();
+        List<FaultReport.Trial> trials = new ArrayList<>();
         int late = 0;
-        while (strikes.size() < blows
-                && late < MOST_LATE + blows
-                && System.nanoTime() - begun < most.toNanos()) {
-            int after = 1 + random.nextInt(answer - 2);
-            long later = random.nextLong(Math.max(LEAST_LATER_NANOS, answerNanos / answer));
-            Plan plan = new Plan(strikes.size() % stages, after, later);
-            FaultReport.Trial strike = strike(patient, plan, calm);
-            if (strike.felt()) {
-                strikes.add(strike);
+        while (trials.size() < faults
+                && late < MAX_LATE_FAULTS + faults
+                && System.nanoTime() - startNanos < timeLimit.toNanos()) {
+            int after = 1 + random.nextInt(baselineTokens - 2);
+            long delayNanos =
+                    random.nextLong(Math.max(MIN_JITTER_NANOS, baselineNanos / baselineTokens));
+            Plan plan = new Plan(trials.size() % stages, after, delayNanos);
+            FaultReport.Trial trial = runTrial(withTimeout, plan, baseline);
+            if (trial.hadEffect()) {
+                trials.add(trial);
             } else {
                 late++;
             }
-            step.accept("%d of %d: %s".formatted(strikes.size(), blows, inWords(strike)));
+            step.accept("%d of %d: %s".formatted(trials.size(), faults, describe(trial)));
         }
         return new FaultReport(
-                blow.name(),
-                calm.positions().getFirst(),
-                calm.pauseMillis(),
+                faultType.name(),
+                baseline.positions().getFirst(),
+                baseline.pauseMillis(),
                 late,
                 targets(stages),
-                strikes);
+                trials);
     }
 
     private List<String> targets(int stages) {
         List<String> targets = new ArrayList<>();
         for (int stage = 0; stage < stages; stage++) {
-            String name = name(stage, stages);
-            String next = name((stage + 1) % stages, stages);
-            targets.add(blow == FaultType.CUT ? name + " → " + next : name);
+            String name = stageName(stage, stages);
+            String next = stageName((stage + 1) % stages, stages);
+            targets.add(faultType == FaultType.CUT ? name + " → " + next : name);
         }
         return targets;
     }
 
-    private static String name(int stage, int stages) {
+    private static String stageName(int stage, int stages) {
         return stage == 0 ? "head" : stage == stages - 1 ? "tail" : "middle";
     }
 
-    private static String inWords(FaultReport.Trial strike) {
-        StringBuilder words = new StringBuilder();
-        words.append(
+    private static String describe(FaultReport.Trial trial) {
+        StringBuilder text = new StringBuilder();
+        text.append(
                 "stage %d after %d tokens, noticed in %.0f ms, pause %.0f ms"
                         .formatted(
-                                strike.stage(),
-                                strike.afterTokens(),
-                                strike.noticedMillis(),
-                                strike.pauseMillis()));
-        if (strike.survivorRows() > FEW_ROWS) {
-            words.append(", %d rows again".formatted(strike.survivorRows()));
+                                trial.stage(),
+                                trial.afterTokens(),
+                                trial.detectionMillis(),
+                                trial.pauseMillis()));
+        if (trial.survivorRows() > RECOMPUTED_ROWS_THRESHOLD) {
+            text.append(", %d rows again".formatted(trial.survivorRows()));
         }
-        words.append(strike.felt() ? "" : ", too late to be felt");
-        if (!(strike.verdict() instanceof Verdict.Same)) {
-            words.append(", it ").append(strike.verdict().inWords());
+        text.append(trial.hadEffect() ? "" : ", too late to be felt");
+        if (!(trial.verdict() instanceof Verdict.Same)) {
+            text.append(", it ").append(trial.verdict().describe());
         }
-        words.append(strike.finished() && strike.once() ? "" : ", not whole");
-        return words.toString();
+        text.append(trial.finished() && trial.exactlyOnce() ? "" : ", not whole");
+        return text.toString();
     }
 
-    private FaultReport.Trial strike(InferenceRequest asked, Plan plan, Generation calm)
+    private FaultReport.Trial runTrial(InferenceRequest request, Plan plan, Generation baseline)
             throws InterruptedException {
-        pool.awaitSpares();
+        pool.awaitReplicas();
         pool.awaitIdle();
         RecomputedRows before = RecomputedRows.of(pool);
-        CompletableFuture<Injection> fallen = new CompletableFuture<>();
-        Generation heard =
+        CompletableFuture<Injection> injected = new CompletableFuture<>();
+        Generation generation =
                 generate(
-                        asked,
-                        (stream, pieces) -> {
-                            if (pieces == plan.afterTokens()) {
+                        request,
+                        (stream, receivedTokens) -> {
+                            if (receivedTokens == plan.afterTokens()) {
                                 List<RouteStage> route = stream.answering().orElseThrow().route();
-                                Thread.startVirtualThread(() -> fall(plan, route, fallen));
+                                Thread.startVirtualThread(() -> inject(plan, route, injected));
                             }
                         });
-        Injection fall = fallen.join();
-        List<RepairStatus> repairs = repairsSince(fall.nanos());
-        Gap gap = heard.longestSince(fall.nanos());
-        double noticed = noticedMillis(gap, repairs);
-        if (blow == FaultType.CUT) {
-            pool.mend(); // over a cut link nobody hears that the session is over
+        Injection injection = injected.join();
+        List<RepairStatus> repairs = repairsSince(injection.nanos());
+        Gap gap = generation.longestSince(injection.nanos());
+        double detection = detectionMillis(gap, repairs);
+        if (faultType == FaultType.CUT) {
+            pool.healNetwork(); // The end of the session cannot be delivered over a cut link.
         }
         pool.awaitIdle();
-        RecomputedRows again = RecomputedRows.of(pool).since(before);
-        long survivors = again.ofSurvivors(fall.route(), lost(fall, repairs));
-        heal(fall.worker());
+        RecomputedRows recomputed = RecomputedRows.of(pool).since(before);
+        long survivors = recomputed.ofSurvivors(injection.route(), lostWorkers(injection, repairs));
+        heal(injection.worker());
         return new FaultReport.Trial(
                 plan.stage(),
                 plan.afterTokens(),
-                heard.completion().isPresent(),
-                consecutive(heard.positions()),
-                judge(asked, calm, heard),
+                generation.completion().isPresent(),
+                isConsecutive(generation.positions()),
+                judge(request, baseline, generation),
                 gap.nanos() / 1e6,
-                noticed,
+                detection,
                 repairs.size(),
                 survivors,
-                again.all() - survivors,
+                recomputed.total() - survivors,
                 repairs.isEmpty() ? "" : repairs.getLast().getCause());
     }
 
-    /** The pool is whole again and tells how likely each token was. */
-    private Verdict judge(InferenceRequest asked, Generation calm, Generation heard) {
-        return heard.completion()
-                .map(answer -> new CompletionVerifier(channel).judge(asked, calm.text(), answer))
-                .orElseGet(Verdict.Same::new); // there is no text to be judged
+    /** Verifies the completion on the recovered pool. */
+    private Verdict judge(InferenceRequest request, Generation baseline, Generation generation) {
+        return generation
+                .completion()
+                .map(completion ->
+                        new CompletionVerifier(channel).judge(request, baseline.text(), completion))
+                .orElseGet(Verdict.Same::new); // A failed generation has no text to judge.
     }
 
-    private void fall(Plan plan, List<RouteStage> route, CompletableFuture<Injection> fallen) {
+    private void inject(Plan plan, List<RouteStage> route, CompletableFuture<Injection> injected) {
         String worker = route.get(plan.stage()).workerId();
         String next = route.get((plan.stage() + 1) % route.size()).workerId();
-        LockSupport.parkNanos(plan.laterNanos());
+        LockSupport.parkNanos(plan.delayNanos());
         long nanos = System.nanoTime();
         try {
-            switch (blow) {
+            switch (faultType) {
                 case KILL -> pool.kill(worker);
-                case LEAVE -> pool.dismiss(worker);
+                case LEAVE -> pool.terminate(worker);
                 case STOP -> pool.pause(worker);
-                case CUT -> pool.cut(worker, next);
+                case CUT -> pool.dropTraffic(worker, next);
             }
-            fallen.complete(new Injection(nanos, route, worker));
+            injected.complete(new Injection(nanos, route, worker));
         } catch (RuntimeException e) {
-            fallen.completeExceptionally(e);
+            injected.completeExceptionally(e);
         }
     }
 
     private void heal(String worker) throws InterruptedException {
-        switch (blow) {
-            case KILL -> pool.revive(worker);
+        switch (faultType) {
+            case KILL -> pool.restart(worker);
             case LEAVE -> {
-                pool.awaitGone(worker);
-                pool.revive(worker);
+                pool.awaitExit(worker);
+                pool.restart(worker);
             }
             case STOP -> pool.resume(worker);
-            case CUT -> {} // it was in good health
+            case CUT -> {} // The worker itself was healthy.
         }
     }
 
-    /** The questions for other routes since then, newest first. */
+    /** The route repairs requested since the given time, newest first. */
     private List<RepairStatus> repairsSince(long nanos) {
         long sinceMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - nanos);
         return pool.repairs().stream()
@@ -308,36 +322,36 @@ public final class FaultBench implements AutoCloseable {
                 .toList();
     }
 
-    /** The part of a silence before the first question. */
-    private static double noticedMillis(Gap gap, List<RepairStatus> newestFirst) {
+    /** The part of a gap before the first repair request. */
+    private static double detectionMillis(Gap gap, List<RepairStatus> newestFirst) {
         if (newestFirst.isEmpty()) {
             return 0;
         }
-        double agoMillis = (System.nanoTime() - gap.beganNanos()) / 1e6;
-        double noticed = agoMillis - newestFirst.getLast().getAgoMillis();
-        return Math.clamp(noticed, 0, gap.nanos() / 1e6);
+        double agoMillis = (System.nanoTime() - gap.startNanos()) / 1e6;
+        double detection = agoMillis - newestFirst.getLast().getAgoMillis();
+        return Math.clamp(detection, 0, gap.nanos() / 1e6);
     }
 
-    /** Whom the blow took away, and whom heads took for lost. */
-    private Set<String> lost(Injection fall, List<RepairStatus> repairs) {
+    /** The worker that the fault removed, plus those that heads reported as lost. */
+    private Set<String> lostWorkers(Injection injection, List<RepairStatus> repairs) {
         Set<String> lost = new TreeSet<>();
         repairs.forEach(repair -> lost.addAll(repair.getLostWorkersList()));
-        if (blow != FaultType.CUT) {
-            lost.add(fall.worker());
+        if (faultType != FaultType.CUT) {
+            lost.add(injection.worker());
         }
         return lost;
     }
 
     private interface TokenListener {
-        void heard(TokenStream stream, int pieces);
+        void onTokens(TokenStream stream, int receivedTokens);
     }
 
-    private Generation generate(InferenceRequest asked, @Nullable TokenListener watcher) {
+    private Generation generate(InferenceRequest request, @Nullable TokenListener listener) {
         List<Integer> positions = new ArrayList<>();
         List<Gap> gaps = new ArrayList<>();
         long last = 0;
         Optional<Completion> completion = Optional.empty();
-        try (TokenStream stream = client.stream(asked)) {
+        try (TokenStream stream = client.stream(request)) {
             while (stream.hasNext()) {
                 TextPiece piece = stream.next();
                 long now = System.nanoTime();
@@ -348,8 +362,8 @@ public final class FaultBench implements AutoCloseable {
                 for (int i = 0; i < piece.tokens(); i++) {
                     positions.add(piece.position() + i);
                 }
-                if (watcher != null) {
-                    watcher.heard(stream, positions.size());
+                if (listener != null) {
+                    listener.onTokens(stream, positions.size());
                 }
             }
             completion = Optional.of(stream.completion());
@@ -359,24 +373,28 @@ public final class FaultBench implements AutoCloseable {
         return new Generation(completion, positions, gaps);
     }
 
-    private static GenerationOptions greedy(int most, Duration timeout) {
-        return GenerationOptions.builder().temperature(0).maxTokens(most).timeout(timeout).build();
+    private static GenerationOptions greedy(int maxTokens, Duration timeout) {
+        return GenerationOptions.builder()
+                .temperature(0)
+                .maxTokens(maxTokens)
+                .timeout(timeout)
+                .build();
     }
 
-    /** A prompt of about so many tokens. */
-    private InferenceRequest asked(int contextTokens) {
-        int one = tokensOf(1);
-        double each = Math.max(1, (tokensOf(11) - one) / 10.0);
-        long sentences = 1 + Math.round((contextTokens - one) / each);
+    /** Builds a request whose prompt has about this many tokens. */
+    private InferenceRequest requestOfLength(int contextTokens) {
+        int firstTokens = promptTokens(1);
+        double tokensPerSentence = Math.max(1, (promptTokens(11) - firstTokens) / 10.0);
+        long sentences = 1 + Math.round((contextTokens - firstTokens) / tokensPerSentence);
         return request((int) Math.max(1, sentences), tokens);
     }
 
-    private int tokensOf(int sentences) {
+    private int promptTokens(int sentences) {
         return client.complete(request(sentences, 1)).usage().promptTokens();
     }
 
-    private InferenceRequest request(int sentences, int most) {
-        return story.request(pool.modelId(), sentences).with(greedy(most, TIMEOUT));
+    private InferenceRequest request(int sentences, int maxTokens) {
+        return promptStyle.request(pool.modelId(), sentences).with(greedy(maxTokens, TIMEOUT));
     }
 
     @Override
@@ -384,7 +402,7 @@ public final class FaultBench implements AutoCloseable {
         channel.shutdownNow();
     }
 
-    private static boolean consecutive(List<Integer> positions) {
+    private static boolean isConsecutive(List<Integer> positions) {
         for (int i = 1; i < positions.size(); i++) {
             if (positions.get(i) != positions.get(i - 1) + 1) {
                 return false;

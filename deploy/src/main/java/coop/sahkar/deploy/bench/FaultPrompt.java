@@ -5,9 +5,9 @@ import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
-/** What a model goes on with while its workers are struck; as long as wanted. */
+/** The prompts, of any length, that the model continues while faults are injected. */
 public enum FaultPrompt {
-    /** The same sentence again and again, which a small model does not stop saying. */
+    /** One sentence repeated, which a small model continues indefinitely. */
     REPEATED {
         @Override
         InferenceRequest request(String model, int sentences) {
@@ -16,8 +16,8 @@ public enum FaultPrompt {
         }
     },
 
-    /** A chat about a text in which no sentence is like another, so that tokens are open. */
-    TOLD {
+    /** A chat about a text of distinct sentences, so that the next token is not predetermined. */
+    VARIED {
         @Override
         InferenceRequest request(String model, int sentences) {
             String text =
@@ -31,21 +31,21 @@ public enum FaultPrompt {
     private static final List<String> PEOPLE =
             List.of("Mina", "Omar", "The baker", "Old Tariq", "Lena", "The ferryman", "Ravi");
 
-    private static final List<String> DEEDS =
+    private static final List<String> VERBS =
             List.of("mended", "borrowed", "painted", "lost", "carried home", "asked for");
 
-    private static final List<String> THINGS =
+    private static final List<String> OBJECTS =
             List.of("a lantern", "the blue boat", "two ladders", "a map", "the school's bell");
 
-    /** Their numbers have no common factor, so that 210 sentences differ. */
+    /** The list sizes are coprime, so 210 sentences are distinct. */
     private static String sentence(int number) {
         return "%s %s %s."
                 .formatted(
                         PEOPLE.get(number % PEOPLE.size()),
-                        DEEDS.get(number % DEEDS.size()),
-                        THINGS.get(number % THINGS.size()));
+                        VERBS.get(number % VERBS.size()),
+                        OBJECTS.get(number % OBJECTS.size()));
     }
 
-    /** A greedy request is made of it. */
+    /** Builds the request; the caller adds greedy sampling options. */
     abstract InferenceRequest request(String model, int sentences);
 }

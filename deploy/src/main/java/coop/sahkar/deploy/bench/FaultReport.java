@@ -12,99 +12,99 @@ import java.util.function.Predicate;
 import java.util.function.ToDoubleFunction;
 
 /**
- * What became of answers whose workers were struck.
+ * The effects of worker faults on generations.
  *
- * @param blow what was done to them
- * @param contextTokens tokens of the prompt
- * @param calmMillis the longest pause of the unbroken answer
- * @param late blows, not among the strikes, that came when all tokens were made
- * @param targets what was struck, by stage: "head", "middle → tail"
- * @param strikes one by one
+ * @param faultType the kind of fault
+ * @param contextTokens the prompt length
+ * @param baselinePauseMillis the longest pause of the baseline generation
+ * @param lateFaults the faults that came after all tokens were generated; not included in the
+ *     trials
+ * @param targets the fault target per stage, such as "head" or "middle → tail"
+ * @param trials one entry per generation
  */
 public record FaultReport(
-        String blow,
+        String faultType,
         int contextTokens,
-        double calmMillis,
-        int late,
+        double baselinePauseMillis,
+        int lateFaults,
         List<String> targets,
-        List<Trial> strikes) {
+        List<Trial> trials) {
     public FaultReport {
         targets = List.copyOf(targets);
-        strikes = List.copyOf(strikes);
+        trials = List.copyOf(trials);
     }
 
     /**
-     * One answer.
+     * One generation with an injected fault.
      *
-     * @param stage which stage of its route was struck, from 0
-     * @param afterTokens tokens before the blow
-     * @param finished whether the answer came to its end
-     * @param once whether each of its tokens came exactly once
-     * @param verdict on its text, beside that of the unbroken answer
-     * @param pauseMillis the longest pause of the reader that ended after the blow
-     * @param noticedMillis the part of it before the first question for another route
-     * @param repairs questions for another route since the blow
-     * @param survivorRows rows that stages which stayed had computed before and computed again
-     * @param newcomerRows the same of stages that took a lost one's place
-     * @param cause what was noticed first; empty if nothing was
+     * @param stage the 0-based index of the affected stage
+     * @param afterTokens the tokens received before the fault
+     * @param finished whether the generation completed
+     * @param exactlyOnce whether each token arrived exactly once
+     * @param verdict how its text compares with the baseline
+     * @param pauseMillis the client's longest pause that ended after the fault
+     * @param detectionMillis the part of that pause before the first repair request
+     * @param repairs the repair requests since the fault
+     * @param survivorRows the token rows that surviving stages recomputed
+     * @param replacementRows the token rows that replacement stages recomputed
+     * @param cause the first detected symptom; empty if there was none
      */
     public record Trial(
             int stage,
             int afterTokens,
             boolean finished,
-            boolean once,
+            boolean exactlyOnce,
             Verdict verdict,
             double pauseMillis,
-            double noticedMillis,
+            double detectionMillis,
             int repairs,
             long survivorRows,
-            long newcomerRows,
+            long replacementRows,
             String cause) {
-        /** Whether its text is that of the unbroken answer. */
-        boolean equal() {
+        boolean matchesBaseline() {
             return verdict instanceof Verdict.Same;
         }
 
-        /** Whether it might have been given without a blow, too. */
-        boolean right() {
-            return finished && once && verdict.right();
+        /** True if the completion could also have been generated without a fault. */
+        boolean passed() {
+            return finished && exactlyOnce && verdict.isPlausible();
         }
 
-        /** Whether it did anything to the answer; else all tokens were made when it came. */
-        boolean felt() {
-            return repairs > 0 || !finished || !once || !equal();
+        /** False if the fault came after all tokens had been generated. */
+        boolean hadEffect() {
+            return repairs > 0 || !finished || !exactlyOnce || !matchesBaseline();
         }
 
-        /** The part of the pause after the first question: finding a route, computing it again. */
-        double mendedMillis() {
-            return pauseMillis - noticedMillis;
+        /** The part of the pause after the first repair request: rerouting and recomputation. */
+        double repairMillis() {
+            return pauseMillis - detectionMillis;
         }
     }
 
-    /** Whether every answer was whole, and one that the model might have given without a blow. */
-    public boolean right() {
-        return strikes.stream().allMatch(Trial::right);
+    /** True if every completion finished and could have been generated without a fault. */
+    public boolean passed() {
+        return trials.stream().allMatch(Trial::passed);
     }
 
     private record Metric(String name, ToDoubleFunction<Trial> millis) {}
 
-    private static final List<Metric> PARTS =
+    private static final List<Metric> METRICS =
             List.of(
-                    new Metric("noticed", Trial::noticedMillis),
-                    new Metric("mended", Trial::mendedMillis),
+                    new Metric("noticed", Trial::detectionMillis),
+                    new Metric("mended", Trial::repairMillis),
                     new Metric("pause", Trial::pauseMillis));
 
-    /** For people. */
+    /** Formats the report for the terminal. */
     public String table() {
-        List<String> heads = new ArrayList<>(List.of("struck", "answers", "finished", "equal"));
-        for (Metric part : PARTS) {
-            heads.addAll(List.of(part.name() + " p50", "p95", "max"));
+        List<String> headers = new ArrayList<>(List.of("struck", "answers", "finished", "equal"));
+        for (Metric metric : METRICS) {
+            headers.addAll(List.of(metric.name() + " p50", "p95", "max"));
         }
-        Table table = new Table(heads.toArray(String[]::new));
+        Table table = new Table(headers.toArray(String[]::new));
         for (int stage = 0; stage < targets.size(); stage++) {
-            row(table, targets.get(stage), of(stage));
+            addRow(table, targets.get(stage), trialsAt(stage));
         }
-        row(table, "all", strikes);
+        addRow(table, "all", trials);
         return """
         %d answers struck (%s) at %d tokens of prompt; longest pause of the unbroken answer: %.0f ms
         (%d more blows came when all tokens were made, and are not counted)
@@ -117,102 +117,102 @@ public record FaultReport(
         %s\
         """
                 .formatted(
-                        strikes.size(),
-                        blow,
+                        trials.size(),
+                        faultType,
                         contextTokens,
-                        calmMillis,
-                        late,
-                        count(Trial::once),
-                        strikes.size(),
+                        baselinePauseMillis,
+                        lateFaults,
+                        count(Trial::exactlyOnce),
+                        trials.size(),
                         verdicts().gaps().size(),
                         Quantiles.of(0.5, verdicts().gaps()),
                         Quantiles.of(1, verdicts().gaps()),
-                        verdicts().wrong(),
+                        verdicts().wrongCount(),
                         mean(Trial::survivorRows),
-                        mean(Trial::newcomerRows),
+                        mean(Trial::replacementRows),
                         table);
     }
 
     private VerdictSummary verdicts() {
-        return new VerdictSummary(strikes.stream().map(Trial::verdict).toList());
+        return new VerdictSummary(trials.stream().map(Trial::verdict).toList());
     }
 
-    private List<Trial> of(int stage) {
-        return strikes.stream().filter(strike -> strike.stage() == stage).toList();
+    private List<Trial> trialsAt(int stage) {
+        return trials.stream().filter(trial -> trial.stage() == stage).toList();
     }
 
     private long count(Predicate<Trial> test) {
-        return count(strikes, test);
+        return count(trials, test);
     }
 
-    private static long count(List<Trial> some, Predicate<Trial> test) {
-        return some.stream().filter(test).count();
+    private static long count(List<Trial> subset, Predicate<Trial> test) {
+        return subset.stream().filter(test).count();
     }
 
     private double mean(ToDoubleFunction<Trial> value) {
-        return strikes.stream().mapToDouble(value).average().orElse(0);
+        return trials.stream().mapToDouble(value).average().orElse(0);
     }
 
-    private static void row(Table table, String name, List<Trial> some) {
+    private static void addRow(Table table, String name, List<Trial> subset) {
         List<String> cells =
                 new ArrayList<>(
                         List.of(
                                 name,
-                                Integer.toString(some.size()),
-                                Long.toString(count(some, Trial::finished)),
-                                Long.toString(count(some, Trial::equal))));
-        for (Metric part : PARTS) {
-            for (double share : new double[] {0.5, 0.95, 1}) {
-                cells.add(String.format(Locale.ROOT, "%.0f", quantile(some, part, share)));
+                                Integer.toString(subset.size()),
+                                Long.toString(count(subset, Trial::finished)),
+                                Long.toString(count(subset, Trial::matchesBaseline))));
+        for (Metric metric : METRICS) {
+            for (double fraction : new double[] {0.5, 0.95, 1}) {
+                cells.add(String.format(Locale.ROOT, "%.0f", quantile(subset, metric, fraction)));
             }
         }
         table.row(cells.toArray());
     }
 
-    private static double quantile(List<Trial> some, Metric part, double share) {
-        return Quantiles.of(share, some.stream().mapToDouble(part.millis()).toArray());
+    private static double quantile(List<Trial> subset, Metric metric, double fraction) {
+        return Quantiles.of(fraction, subset.stream().mapToDouble(metric.millis()).toArray());
     }
 
-    /** For programs. */
+    /** The fields for JSON output. */
     public Map<String, Object> values() {
         Map<String, Object> values = new LinkedHashMap<>();
-        values.put("blow", blow);
+        values.put("blow", faultType);
         values.put("context_tokens", contextTokens);
-        values.put("calm_millis", calmMillis);
-        values.put("late", late);
+        values.put("calm_millis", baselinePauseMillis);
+        values.put("late", lateFaults);
         values.put("targets", targets);
-        values.put("struck", strikes.size());
+        values.put("struck", trials.size());
         values.put("finished", count(Trial::finished));
-        values.put("once", count(Trial::once));
-        values.put("equal", count(Trial::equal));
+        values.put("once", count(Trial::exactlyOnce));
+        values.put("equal", count(Trial::matchesBaseline));
         values.put("in_other_words", verdicts().gaps().size());
         values.put("in_other_words_gap_largest", Quantiles.of(1, verdicts().gaps()));
-        values.put("wrong", verdicts().wrong());
+        values.put("wrong", verdicts().wrongCount());
         values.put("survivor_rows_mean", mean(Trial::survivorRows));
-        values.put("newcomer_rows_mean", mean(Trial::newcomerRows));
-        for (Metric part : PARTS) {
-            values.put(part.name() + "_p50_millis", quantile(strikes, part, 0.5));
-            values.put(part.name() + "_p95_millis", quantile(strikes, part, 0.95));
-            values.put(part.name() + "_max_millis", quantile(strikes, part, 1));
+        values.put("newcomer_rows_mean", mean(Trial::replacementRows));
+        for (Metric metric : METRICS) {
+            values.put(metric.name() + "_p50_millis", quantile(trials, metric, 0.5));
+            values.put(metric.name() + "_p95_millis", quantile(trials, metric, 0.95));
+            values.put(metric.name() + "_max_millis", quantile(trials, metric, 1));
         }
-        values.put("strikes", strikes.stream().map(FaultReport::values).toList());
+        values.put("strikes", trials.stream().map(FaultReport::values).toList());
         return values;
     }
 
-    private static Map<String, Object> values(Trial strike) {
+    private static Map<String, Object> values(Trial trial) {
         Map<String, Object> values = new LinkedHashMap<>();
-        values.put("stage", strike.stage());
-        values.put("afterTokens", strike.afterTokens());
-        values.put("finished", strike.finished());
-        values.put("once", strike.once());
-        values.put("equal", strike.equal());
-        values.put("verdict", strike.verdict().inWords());
-        values.put("pauseMillis", strike.pauseMillis());
-        values.put("noticedMillis", strike.noticedMillis());
-        values.put("repairs", strike.repairs());
-        values.put("survivorRows", strike.survivorRows());
-        values.put("newcomerRows", strike.newcomerRows());
-        values.put("cause", strike.cause());
+        values.put("stage", trial.stage());
+        values.put("afterTokens", trial.afterTokens());
+        values.put("finished", trial.finished());
+        values.put("once", trial.exactlyOnce());
+        values.put("equal", trial.matchesBaseline());
+        values.put("verdict", trial.verdict().describe());
+        values.put("pauseMillis", trial.pauseMillis());
+        values.put("noticedMillis", trial.detectionMillis());
+        values.put("repairs", trial.repairs());
+        values.put("survivorRows", trial.survivorRows());
+        values.put("newcomerRows", trial.replacementRows());
+        values.put("cause", trial.cause());
         return values;
     }
 }

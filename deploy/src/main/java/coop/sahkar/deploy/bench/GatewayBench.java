@@ -14,145 +14,157 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /**
- * A gateway under the load of many streams: a real one, over real connections, before a head that
- * makes its tokens up. What a token takes from that head to its reader is the gateway, twice the
- * loopback network, and waiting for a processor.
+ * Load test of a real gateway with many streams over real connections, in front of a fake head. The
+ * measured token latency consists of the gateway, two loopback hops and CPU scheduling delay.
  */
 public final class GatewayBench implements AutoCloseable {
     /**
-     * What to do.
+     * The benchmark parameters.
      *
-     * @param connections readers at once
-     * @param slow readers that take nothing
-     * @param tokens of each answer
-     * @param perSecond of each answer
+     * @param connections the number of concurrent clients
+     * @param slowClients the number of stalled clients, which never read
+     * @param tokens tokens per response
+     * @param tokensPerSecond the token rate of each response
      */
-    public record Plan(int connections, int slow, int tokens, int perSecond) {}
+    public record Plan(int connections, int slowClients, int tokens, int tokensPerSecond) {}
 
-    private static final int WARM_TOKENS = 16;
-    private static final long LOOK_MILLIS = 20;
+    private static final int WARM_UP_TOKENS = 16;
+    private static final long POLL_MILLIS = 20;
     private static final long QUIET_MILLIS = 500;
-    private static final long START_MILLIS = 60_000;
+    private static final long BASE_TIMEOUT_MILLIS = 60_000;
 
-    /** An answer may take this many times what its pace says, and {@link #START_MILLIS} more. */
-    private static final int PATIENCE = 4;
+    /**
+     * A response times out after this multiple of its nominal duration plus {@link
+     * #BASE_TIMEOUT_MILLIS}.
+     */
+    private static final int TIMEOUT_MULTIPLIER = 4;
 
     private final Plan plan;
-    private final Consumer<String> steps;
+    private final Consumer<String> progress;
     private final PacedHead head;
     private final OneHeadPool pool;
     private final Gateway gateway;
     private final InetSocketAddress address;
-    private final List<String> faults = new ArrayList<>();
+    private final List<String> errors = new ArrayList<>();
 
     /**
-     * @param steps is told what is being done
-     * @param time the gateway's clock; its timeout factor also stretches the waits here
+     * Starts the fake head and the gateway.
+     *
+     * @param progress receives progress messages
+     * @param time the gateway's clock; its timeout factor also stretches this benchmark's timeouts
      */
-    public GatewayBench(Plan plan, Consumer<String> steps, Time time) throws IOException {
+    public GatewayBench(Plan plan, Consumer<String> progress, Time time) throws IOException {
         this.plan = plan;
-        this.steps = steps;
-        this.head = new PacedHead(plan.perSecond());
+        this.progress = progress;
+        this.head = new PacedHead(plan.tokensPerSecond());
         this.pool = new OneHeadPool(head.endpoint(), time);
-        this.gateway = Gateway.start(pool, GatewayOptions.defaults().at("127.0.0.1", 0));
+        this.gateway = Gateway.start(pool, GatewayOptions.defaults().withAddress("127.0.0.1", 0));
         this.address = new InetSocketAddress(InetAddress.getLoopbackAddress(), gateway.port());
     }
 
-    /** Does it. */
     public GatewayReport run() throws IOException, InterruptedException {
-        steps.accept("warming up");
-        answers(plan.connections(), Math.min(WARM_TOKENS, plan.tokens()));
-        steps.accept("one reader");
-        GatewayReport.Latencies alone = answers(1, plan.tokens());
-        steps.accept("%,d readers".formatted(plan.connections()));
+        progress.accept("warming up");
+        measureStreams(plan.connections(), Math.min(WARM_UP_TOKENS, plan.tokens()));
+        progress.accept("one reader");
+        GatewayReport.Latencies single = measureStreams(1, plan.tokens());
+        progress.accept("%,d readers".formatted(plan.connections()));
         long perStream = heapPerStream();
-        GatewayReport.Latencies many = answers(plan.connections(), plan.tokens());
-        steps.accept("the same beside %,d that take nothing".formatted(plan.slow()));
-        long idle = liveHeapBytes();
-        GatewayReport.Latencies besideSlow;
+        GatewayReport.Latencies concurrent = measureStreams(plan.connections(), plan.tokens());
+        progress.accept("the same beside %,d that take nothing".formatted(plan.slowClients()));
+        long idleHeapBytes = liveHeapBytes();
+        GatewayReport.Latencies withSlow;
         long perSlow;
         try (SseClients stalled = new SseClients(address, plan.tokens())) {
-            stalled.stall(plan.slow());
-            await("the slow readers' answers begin", () -> head.open() == plan.slow());
-            awaitHeldBack();
-            besideSlow = answers(plan.connections(), plan.tokens());
-            perSlow = plan.slow() == 0 ? 0 : (liveHeapBytes() - idle) / plan.slow();
+            stalled.startStalled(plan.slowClients());
+            await("the slow readers' answers begin", () -> head.openCalls() == plan.slowClients());
+            awaitBackpressure();
+            withSlow = measureStreams(plan.connections(), plan.tokens());
+            perSlow =
+                    plan.slowClients() == 0
+                            ? 0
+                            : (liveHeapBytes() - idleHeapBytes) / plan.slowClients();
         }
-        await("what was left is given back", () -> head.open() == 0 && pool.routesInUse() == 0);
+        await(
+                "what was left is given back",
+                () -> head.openCalls() == 0 && pool.routesInUse() == 0);
         long pid = ProcessHandle.current().pid();
         return new GatewayReport(
                 plan.connections(),
-                plan.slow(),
-                plan.perSecond(),
-                alone,
-                many,
-                besideSlow,
+                plan.slowClients(),
+                plan.tokensPerSecond(),
+                single,
+                concurrent,
+                withSlow,
                 perStream,
                 Math.max(0, perSlow),
-                heldBackBytes(),
+                maxBufferedBytes(),
                 SystemInfo.residentBytes(pid),
                 SystemInfo.peakResidentBytes(pid),
                 pool.repairCount(),
-                List.copyOf(faults));
+                List.copyOf(errors));
     }
 
-    private GatewayReport.Latencies answers(int count, int tokens)
+    private GatewayReport.Latencies measureStreams(int count, int tokens)
             throws IOException, InterruptedException {
-        try (SseClients readers = new SseClients(address, tokens)) {
-            readers.read(count);
-            long millis = START_MILLIS + PATIENCE * 1_000L * tokens / plan.perSecond();
-            await(count + " answers end", millis, () -> readers.over() == count);
-            faults.addAll(readers.failures());
-            return GatewayReport.Latencies.of(readers.whole(), readers.delayNanos());
+        try (SseClients clients = new SseClients(address, tokens)) {
+            clients.startReading(count);
+            long millis =
+                    BASE_TIMEOUT_MILLIS
+                            + TIMEOUT_MULTIPLIER * 1_000L * tokens / plan.tokensPerSecond();
+            await(count + " answers end", millis, () -> clients.completedOrFailed() == count);
+            errors.addAll(clients.failures());
+            return GatewayReport.Latencies.of(clients.completed(), clients.delayNanos());
         }
     }
 
-    /** With all streams open. */
+    /** Measures the live heap bytes per stream while all streams are open. */
     private long heapPerStream() throws IOException, InterruptedException {
         long before = liveHeapBytes();
-        try (SseClients readers = new SseClients(address, plan.tokens())) {
-            readers.read(plan.connections());
-            await("the answers begin", () -> readers.begun() == plan.connections());
-            faults.addAll(readers.failures());
+        try (SseClients clients = new SseClients(address, plan.tokens())) {
+            clients.startReading(plan.connections());
+            await("the answers begin", () -> clients.startedOrFailed() == plan.connections());
+            errors.addAll(clients.failures());
             return Math.max(0, liveHeapBytes() - before) / plan.connections();
         } finally {
-            await("they are given up", () -> head.open() == 0);
+            await("they are given up", () -> head.openCalls() == 0);
         }
     }
 
-    /** Until no head gets rid of anything more for readers that take nothing. */
-    private void awaitHeldBack() throws InterruptedException {
+    /** Waits until backpressure from the stalled clients has stopped the head from sending. */
+    private void awaitBackpressure() throws InterruptedException {
         long before = -1;
         long deadline =
                 System.nanoTime()
-                        + TimeUnit.MILLISECONDS.toNanos(pool.time().stretch(START_MILLIS));
-        while (before != heldBackBytes()) {
+                        + TimeUnit.MILLISECONDS.toNanos(pool.time().stretch(BASE_TIMEOUT_MILLIS));
+        while (before != maxBufferedBytes()) {
             if (System.nanoTime() - deadline > 0) {
-                faults.add("slow readers were not held back");
+                errors.add("slow readers were not held back");
                 return;
             }
-            before = heldBackBytes();
+            before = maxBufferedBytes();
             Thread.sleep(QUIET_MILLIS);
         }
     }
 
-    private long heldBackBytes() {
+    private long maxBufferedBytes() {
         return head.floods().stream().mapToLong(PacedHead.Flood::sentBytes).max().orElse(0);
     }
 
-    private void await(String what, BooleanSupplier come) throws InterruptedException {
-        await(what, START_MILLIS, come);
+    private void await(String description, BooleanSupplier condition) throws InterruptedException {
+        await(description, BASE_TIMEOUT_MILLIS, condition);
     }
 
-    private void await(String what, long millis, BooleanSupplier come) throws InterruptedException {
+    private void await(String description, long millis, BooleanSupplier condition)
+            throws InterruptedException {
         long deadline =
                 System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(pool.time().stretch(millis));
-        while (!come.getAsBoolean()) {
+        while (!condition.getAsBoolean()) {
             if (System.nanoTime() - deadline > 0) {
-                faults.add("after %d s it did not come that %s".formatted(millis / 1000, what));
+                errors.add(
+                        "after %d s it did not come that %s".formatted(millis / 1000, description));
                 return;
             }
-            Thread.sleep(LOOK_MILLIS);
+            Thread.sleep(POLL_MILLIS);
         }
     }
 

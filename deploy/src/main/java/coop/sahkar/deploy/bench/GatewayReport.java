@@ -5,24 +5,23 @@ import java.util.List;
 import java.util.Locale;
 
 /**
- * What a gateway did under load. Readers and the made-up head run in its process: memory is theirs
- * too.
+ * Results of the gateway load test. The clients and the fake head run in the gateway's process, so
+ * the memory figures include them. The component names are JSON keys.
  *
- * @param connections readers at once
- * @param slow readers that took nothing, beside them in the last part
- * @param perSecond tokens of each answer in a second
- * @param alone one reader
- * @param many all readers
- * @param besideSlow all readers beside the slow ones
- * @param heapPerStreamBytes live heap that each open stream takes at both ends
- * @param heapPerSlowBytes the same of a slow reader's
- * @param heldBackBytes most text that the head got rid of for a slow reader; networks' buffers hold
- *     it too
- * @param residentBytes memory of the process at the end; 0 when unknown
- * @param peakResidentBytes most memory that the process ever held; 0 when unknown
- * @param suspicions how often a head that was silent for long was taken for lost, and the answer
- *     went on with it anew
- * @param faults what went wrong, the first few of it
+ * @param connections the number of concurrent clients
+ * @param slow the number of stalled clients added in the last phase
+ * @param perSecond tokens per second of each response
+ * @param alone latencies with one client
+ * @param many latencies with all clients
+ * @param besideSlow latencies with all clients plus the stalled ones
+ * @param heapPerStreamBytes live heap per open stream, counting both ends
+ * @param heapPerSlowBytes live heap per stalled stream
+ * @param heldBackBytes the most text that the head sent to one stalled client, including socket
+ *     buffers
+ * @param residentBytes resident memory of the process at the end; 0 if unknown
+ * @param peakResidentBytes peak resident memory of the process; 0 if unknown
+ * @param suspicions how often a silent head was wrongly considered lost and the generation resumed
+ * @param faults the first few errors
  */
 public record GatewayReport(
         int connections,
@@ -40,29 +39,31 @@ public record GatewayReport(
         List<String> faults) {
 
     /**
-     * Some answers read at the same time.
+     * Head-to-client token latencies of a set of concurrent responses.
      *
-     * @param whole answers of which every token came once
-     * @param tokens whose time was taken
-     * @param p50Micros median time from the head that sends a token to the reader that has it
-     * @param p99Micros of a hundred tokens, the time of the slowest but one
-     * @param worstMicros of the slowest
+     * @param whole responses in which every token arrived exactly once
+     * @param tokens the number of tokens timed
+     * @param p50Micros the median latency
+     * @param p99Micros the 99th percentile
+     * @param worstMicros the maximum
      */
     public record Latencies(
             int whole, int tokens, double p50Micros, double p99Micros, double worstMicros) {
         /**
-         * @param delayNanos the shortest first
+         * Summarizes the samples.
+         *
+         * @param delayNanos sorted in ascending order
          */
         static Latencies of(int whole, long[] delayNanos) {
             return new Latencies(
                     whole,
                     delayNanos.length,
-                    at(delayNanos, 50),
-                    at(delayNanos, 99),
-                    at(delayNanos, 100));
+                    percentileMicros(delayNanos, 50),
+                    percentileMicros(delayNanos, 99),
+                    percentileMicros(delayNanos, 100));
         }
 
-        private static double at(long[] sorted, int percent) {
+        private static double percentileMicros(long[] sorted, int percent) {
             if (sorted.length == 0) {
                 return Double.NaN;
             }
@@ -71,44 +72,47 @@ public record GatewayReport(
         }
     }
 
-    /** For people. */
+    /** Formats the results for the terminal. */
     public String table() {
-        Table times =
+        Table latencies =
                 new Table(
                         "readers", "whole answers", "tokens", "p50, ms", "p99, ms", "slowest, ms");
-        row(times, "1", alone);
-        row(times, "%,d".formatted(connections), many);
-        row(times, "%,d beside %,d that take nothing".formatted(connections, slow), besideSlow);
+        addRow(latencies, "1", alone);
+        addRow(latencies, "%,d".formatted(connections), many);
+        addRow(
+                latencies,
+                "%,d beside %,d that take nothing".formatted(connections, slow),
+                besideSlow);
         StringBuilder text = new StringBuilder();
         text.append(
                 "From the head that sends a token to the reader that has it, %d a second each:%n%n%s%n"
-                        .formatted(perSecond, times));
-        line(text, "live heap for each open stream", heapPerStreamBytes / 1024.0, "kB");
-        line(text, "the same for one that takes nothing", heapPerSlowBytes / 1024.0, "kB");
-        line(text, "text held back by it, at most", heldBackBytes / 1024.0, "kB");
-        line(text, "memory of the process", residentBytes / 1e6, "MB");
-        line(text, "the most it was", peakResidentBytes / 1e6, "MB");
-        line(text, "heads taken for lost", suspicions, "");
-        line(text, "faults", faults.size(), "");
-        faults.forEach(fault -> text.append("  ").append(fault).append('\n'));
+                        .formatted(perSecond, latencies));
+        appendLine(text, "live heap for each open stream", heapPerStreamBytes / 1024.0, "kB");
+        appendLine(text, "the same for one that takes nothing", heapPerSlowBytes / 1024.0, "kB");
+        appendLine(text, "text held back by it, at most", heldBackBytes / 1024.0, "kB");
+        appendLine(text, "memory of the process", residentBytes / 1e6, "MB");
+        appendLine(text, "the most it was", peakResidentBytes / 1e6, "MB");
+        appendLine(text, "heads taken for lost", suspicions, "");
+        appendLine(text, "faults", faults.size(), "");
+        faults.forEach(error -> text.append("  ").append(error).append('\n'));
         return text.toString();
     }
 
-    private static void row(Table table, String who, Latencies answers) {
+    private static void addRow(Table table, String clients, Latencies latencies) {
         table.row(
-                who,
-                "%,d".formatted(answers.whole()),
-                "%,d".formatted(answers.tokens()),
-                millis(answers.p50Micros()),
-                millis(answers.p99Micros()),
-                millis(answers.worstMicros()));
+                clients,
+                "%,d".formatted(latencies.whole()),
+                "%,d".formatted(latencies.tokens()),
+                formatMillis(latencies.p50Micros()),
+                formatMillis(latencies.p99Micros()),
+                formatMillis(latencies.worstMicros()));
     }
 
-    private static String millis(double micros) {
+    private static String formatMillis(double micros) {
         return String.format(Locale.ROOT, "%.2f", micros / 1e3);
     }
 
-    private static void line(StringBuilder text, String what, double amount, String unit) {
-        text.append(String.format(Locale.ROOT, "%-38s %10.0f %s%n", what, amount, unit));
+    private static void appendLine(StringBuilder text, String label, double amount, String unit) {
+        text.append(String.format(Locale.ROOT, "%-38s %10.0f %s%n", label, amount, unit));
     }
 }

@@ -16,162 +16,165 @@ import java.util.TreeMap;
 import java.util.function.Consumer;
 
 /**
- * Readers that ask again and again, all at once, and look at what they get: each token once and in
- * order, and a text that was also seen while nothing happened. Several texts may be right: rows of
- * many sessions are computed together, and where two tokens are nearly even, sums that are rounded
- * otherwise choose the other one. What is in other words is kept to be judged.
+ * Concurrent clients that generate in a loop and check the results: every token once and in order,
+ * and a text that also occurred without faults. Several texts may be valid, because sessions are
+ * batched together and different rounding can flip a near tie. Diverged completions are kept for
+ * verification.
  */
 final class GenerationLoad {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
-    private static final int MOST_FAILURES_TOLD = 5;
+    private static final int MAX_REPORTED_FAILURES = 5;
 
-    /** Answers in other words that are kept to be looked at. */
-    private static final int MOST_KEPT = 200;
+    private static final int MAX_DIVERGED_SAMPLES = 200;
 
     private final List<InferenceClient> clients;
     private final String modelId;
-    private final int readers;
+    private final int concurrency;
     private final int tokens;
     private final Consumer<String> step;
     private final List<Thread> threads = new ArrayList<>();
-    private final Map<Integer, List<String>> calm = new TreeMap<>(); // guarded by this
-    private final List<DivergedSample> others = new ArrayList<>(); // guarded by this
-    private Phase phase = Phase.LEARNING; // guarded by this
-    private Counters tally = new Counters(); // guarded by this
-    private long answered; // guarded by this
-    private long received; // guarded by this
-    private volatile boolean over;
+    private final Map<Integer, List<String>> baselines = new TreeMap<>(); // guarded by this
+    private final List<DivergedSample> divergedSamples = new ArrayList<>(); // guarded by this
+    private Phase phase = Phase.BASELINE; // guarded by this
+    private Counters counters = new Counters(); // guarded by this
+    private long startedCompletions; // guarded by this
+    private long receivedTokens; // guarded by this
+    private volatile boolean stopped;
 
-    /** What is done meanwhile. */
+    /** The phases of a run. */
     enum Phase {
-        /** Nothing happens; each text is right. */
-        LEARNING,
-        /** Nothing happens; it is seen how often texts differ all the same. */
+        /** No faults; every text is accepted as a baseline. */
+        BASELINE,
+        /** No faults; measures how often texts differ from the baselines anyway. */
         CONTROL,
-        /** Anything may happen. */
-        STRUCK
+        /** Faults are injected. */
+        FAULTS
     }
 
     /**
-     * An answer whose text was not seen while the readers learned.
+     * A completion whose text did not occur in the baseline phase.
      *
-     * @param asked what was asked
-     * @param known texts that were answered to it while they learned
+     * @param request the request
+     * @param baselineTexts the baseline texts for that request
      */
-    record DivergedSample(InferenceRequest asked, List<String> known, Completion answer) {
+    record DivergedSample(
+            InferenceRequest request, List<String> baselineTexts, Completion completion) {
         DivergedSample {
-            known = List.copyOf(known);
+            baselineTexts = List.copyOf(baselineTexts);
         }
     }
 
-    /** Counts of one phase. */
+    /** The counters of one phase. */
     private static final class Counters {
         private final Map<Integer, Integer> finishedBy = new HashMap<>();
         private int finished;
-        private int broken;
-        private int torn;
-        private int otherWords;
+        private int failed;
+        private int outOfOrder;
+        private int diverged;
         private final List<Double> pauseMillis = new ArrayList<>();
     }
 
     /**
-     * What they saw in one phase.
+     * The results of one phase.
      *
-     * @param finished answers that came to their end
-     * @param broken answers that failed
-     * @param torn answers in which a token was missing, doubled or out of order
-     * @param otherWords whole answers whose text was not seen while they learned
-     * @param pauseMillis the longest pause of each answer
+     * @param finished the completions that finished
+     * @param failed the completions that failed
+     * @param outOfOrder the completions with a missing, duplicated or reordered token
+     * @param diverged the finished completions whose text is not a baseline
+     * @param pauseMillis the longest pause of each completion
      */
     record PhaseResult(
-            int finished, int broken, int torn, int otherWords, List<Double> pauseMillis) {}
+            int finished, int failed, int outOfOrder, int diverged, List<Double> pauseMillis) {}
 
     /**
-     * @param clients the readers share these in turn
-     * @param tokens most of each answer
-     * @param step is told of answers that failed
+     * Creates the load.
+     *
+     * @param clients shared among the threads round-robin
+     * @param tokens the maximum completion length
+     * @param step receives messages about failed generations
      */
     GenerationLoad(
             List<InferenceClient> clients,
             String modelId,
-            int readers,
+            int concurrency,
             int tokens,
             Consumer<String> step) {
         this.clients = clients;
         this.modelId = modelId;
-        this.readers = readers;
+        this.concurrency = concurrency;
         this.tokens = tokens;
         this.step = step;
     }
 
     void start() {
-        for (int i = 0; i < readers; i++) {
-            int reader = i;
-            threads.add(Thread.ofVirtual().name("reader-" + i).start(() -> read(reader)));
+        for (int i = 0; i < concurrency; i++) {
+            int clientIndex = i;
+            threads.add(Thread.ofVirtual().name("reader-" + i).start(() -> runClient(clientIndex)));
         }
     }
 
-    /** Whether this many answers of each reader have come to their end in this phase. */
-    synchronized boolean heard(int answers) {
-        return tally.finishedBy.size() == readers
-                && tally.finishedBy.values().stream().allMatch(finished -> finished >= answers);
+    /** True if every client has finished this many completions in the current phase. */
+    synchronized boolean hasCompleted(int completions) {
+        return counters.finishedBy.size() == concurrency
+                && counters.finishedBy.values().stream()
+                        .allMatch(finished -> finished >= completions);
     }
 
-    /** Another phase begins; what was seen in the one before. */
-    synchronized PhaseResult enter(Phase next) {
-        PhaseResult seen = seen();
+    /** Starts the next phase and returns the results of the previous one. */
+    synchronized PhaseResult enterPhase(Phase next) {
+        PhaseResult result = snapshot();
         phase = next;
-        tally = new Counters();
-        return seen;
+        counters = new Counters();
+        return result;
     }
 
-    private PhaseResult seen() {
+    private PhaseResult snapshot() {
         return new PhaseResult(
-                tally.finished,
-                tally.broken,
-                tally.torn,
-                tally.otherWords,
-                List.copyOf(tally.pauseMillis));
+                counters.finished,
+                counters.failed,
+                counters.outOfOrder,
+                counters.diverged,
+                List.copyOf(counters.pauseMillis));
     }
 
-    /** Lets each end its answer; what was seen in the last phase. */
-    PhaseResult end() throws InterruptedException {
-        over = true;
+    /** Lets every client finish its generation, and returns the results of the last phase. */
+    PhaseResult stop() throws InterruptedException {
+        stopped = true;
         for (Thread thread : threads) {
             thread.join();
         }
         synchronized (this) {
-            return seen();
+            return snapshot();
         }
     }
 
-    /** The answers in other words that are kept, of all phases. */
-    synchronized List<DivergedSample> others() {
-        return List.copyOf(others);
+    /** The retained diverged completions of all phases. */
+    synchronized List<DivergedSample> divergedSamples() {
+        return List.copyOf(divergedSamples);
     }
 
-    /** Answers of which at least one token came, in all phases. */
-    synchronized long answered() {
-        return answered;
+    /** The number of completions that delivered at least one token, in all phases. */
+    synchronized long startedCompletions() {
+        return startedCompletions;
     }
 
-    /** Tokens that came, in all phases. */
-    synchronized long received() {
-        return received;
+    /** The number of tokens received, in all phases. */
+    synchronized long receivedTokens() {
+        return receivedTokens;
     }
 
-    private void read(int reader) {
-        InferenceClient client = clients.get(reader % clients.size());
-        while (!over) {
-            answer(client, reader);
+    private void runClient(int clientIndex) {
+        InferenceClient client = clients.get(clientIndex % clients.size());
+        while (!stopped) {
+            generate(client, clientIndex);
         }
     }
 
-    private void answer(InferenceClient client, int reader) {
+    private void generate(InferenceClient client, int clientIndex) {
         List<Integer> positions = new ArrayList<>();
         double longest = 0;
         long last = 0;
-        try (TokenStream stream = client.stream(request(reader))) {
+        try (TokenStream stream = client.stream(request(clientIndex))) {
             while (stream.hasNext()) {
                 TextPiece piece = stream.next();
                 long now = System.nanoTime();
@@ -181,64 +184,66 @@ final class GenerationLoad {
                     positions.add(piece.position() + i);
                 }
             }
-            whole(reader, stream.completion(), positions, longest);
+            onCompleted(clientIndex, stream.completion(), positions, longest);
         } catch (InferenceException e) {
-            failed(e, positions.size());
+            onFailed(e, positions.size());
         }
     }
 
-    private InferenceRequest request(int reader) {
+    private InferenceRequest request(int clientIndex) {
         GenerationOptions greedy =
                 GenerationOptions.builder()
                         .temperature(0)
                         .maxTokens(tokens)
                         .timeout(TIMEOUT)
                         .build();
-        return InferenceRequest.prompt(modelId, prompt(reader)).with(greedy);
+        return InferenceRequest.prompt(modelId, prompt(clientIndex)).with(greedy);
     }
 
-    /** What a reader asks; of the same length for all. */
-    static String prompt(int reader) {
-        return "Once upon a time there were %02d friends who".formatted(reader + 2);
+    /** A client's prompt; all have the same length. */
+    static String prompt(int clientIndex) {
+        return "Once upon a time there were %02d friends who".formatted(clientIndex + 2);
     }
 
-    private synchronized void whole(
-            int reader, Completion answer, List<Integer> positions, double longest) {
-        tally.finished++;
-        tally.finishedBy.merge(reader, 1, Integer::sum);
-        tally.pauseMillis.add(longest);
+    private synchronized void onCompleted(
+            int clientIndex, Completion completion, List<Integer> positions, double longest) {
+        counters.finished++;
+        counters.finishedBy.merge(clientIndex, 1, Integer::sum);
+        counters.pauseMillis.add(longest);
         count(positions.size());
-        if (!consecutive(positions)) {
-            tally.torn++;
+        if (!isConsecutive(positions)) {
+            counters.outOfOrder++;
         }
-        List<String> known = calm.computeIfAbsent(reader, _ -> new ArrayList<>());
-        if (known.contains(answer.text())) {
+        List<String> baselineTexts = baselines.computeIfAbsent(clientIndex, _ -> new ArrayList<>());
+        if (baselineTexts.contains(completion.text())) {
             return;
         }
-        if (phase == Phase.LEARNING) {
-            known.add(answer.text());
+        if (phase == Phase.BASELINE) {
+            baselineTexts.add(completion.text());
             return;
         }
-        tally.otherWords++;
-        if (others.size() < MOST_KEPT) {
-            others.add(new DivergedSample(request(reader), known, answer));
+        counters.diverged++;
+        if (divergedSamples.size() < MAX_DIVERGED_SAMPLES) {
+            divergedSamples.add(
+                    new DivergedSample(request(clientIndex), baselineTexts, completion));
         }
     }
 
-    private void count(int tokensHere) {
-        received += tokensHere;
-        answered += tokensHere > 0 ? 1 : 0;
+    private void count(int tokenCount) {
+        receivedTokens += tokenCount;
+        startedCompletions += tokenCount > 0 ? 1 : 0;
     }
 
-    private synchronized void failed(InferenceException e, int after) {
-        tally.broken++;
-        count(after);
-        if (tally.broken <= MOST_FAILURES_TOLD) {
-            step.accept("an answer failed after %d tokens: %s".formatted(after, e.getMessage()));
+    private synchronized void onFailed(InferenceException e, int tokenCount) {
+        counters.failed++;
+        count(tokenCount);
+        if (counters.failed <= MAX_REPORTED_FAILURES) {
+            step.accept(
+                    "an answer failed after %d tokens: %s".formatted(tokenCount, e.getMessage()));
         }
     }
 
-    private static boolean consecutive(List<Integer> positions) {
+    private static boolean isConsecutive(List<Integer> positions) {
         for (int i = 1; i < positions.size(); i++) {
             if (positions.get(i) != positions.get(i - 1) + 1) {
                 return false;

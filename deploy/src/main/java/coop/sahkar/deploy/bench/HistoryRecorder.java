@@ -11,9 +11,9 @@ import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** What all clients did to all registers, and what they heard. Thread-safe. */
+/** Records the operations of all clients on all registers, with their results. Thread-safe. */
 final class HistoryRecorder {
-    private static final long MOST_STEPS = 20_000_000;
+    private static final long MAX_STEPS = 20_000_000;
 
     private final SortedMap<String, History> registers = new TreeMap<>(); // guarded by this
     private long calls; // guarded by this
@@ -22,16 +22,16 @@ final class HistoryRecorder {
     private long refused; // guarded by this
     private long lastAcknowledgedCallNanos; // guarded by this
 
-    /** One register. */
+    /** The initial value and the operations of one register. */
     private record History(String initial, List<Operation> operations) {}
 
-    /** How one call went. */
+    /** The outcome of one call. */
     enum Outcome {
-        /** It was answered. */
+        /** The call succeeded. */
         ACKNOWLEDGED,
-        /** It may have taken effect, or do so yet. */
+        /** The call may have taken effect, or may still do so. */
         UNKNOWN,
-        /** It took no effect. */
+        /** The call had no effect. */
         REFUSED
     }
 
@@ -39,8 +39,8 @@ final class HistoryRecorder {
         this.lastAcknowledgedCallNanos = System.nanoTime();
     }
 
-    /** A register begins, with a value. */
-    synchronized void begin(String register, String initial) {
+    /** Starts the history of a register with its initial value. */
+    synchronized void addRegister(String register, String initial) {
         registers.putIfAbsent(register, new History(initial, new ArrayList<>()));
     }
 
@@ -56,7 +56,7 @@ final class HistoryRecorder {
         }
     }
 
-    /** A call, which may have been several operations. */
+    /** Counts one call, which may comprise several operations. */
     synchronized void count(Outcome outcome) {
         calls++;
         switch (outcome) {
@@ -66,44 +66,44 @@ final class HistoryRecorder {
         }
     }
 
-    /** Whether a write was acknowledged that was sent after a moment. */
+    /** True if a write that was sent after the given time has been acknowledged. */
     synchronized boolean wroteSince(long nanos) {
         return lastAcknowledgedCallNanos - nanos > 0;
     }
 
-    /** Calls so far. */
+    /** The call counts so far. */
     synchronized PartitionReport.Calls calls() {
         long operations =
-                registers.values().stream().mapToLong(one -> one.operations().size()).sum();
+                registers.values().stream().mapToLong(history -> history.operations().size()).sum();
         return new PartitionReport.Calls(
                 calls, acknowledged, unknown, refused, registers.size(), operations);
     }
 
-    /** Judges every register. */
-    PartitionReport.CheckResult judge() {
-        SortedMap<String, History> all;
+    /** Checks every register's history for linearizability. */
+    PartitionReport.CheckResult checkLinearizability() {
+        SortedMap<String, History> snapshot;
         synchronized (this) {
-            all = new TreeMap<>(registers);
+            snapshot = new TreeMap<>(registers);
         }
-        List<String> faults = new ArrayList<>();
+        List<String> violations = new ArrayList<>();
         int undecided = 0;
-        for (Map.Entry<String, History> register : all.entrySet()) {
+        for (Map.Entry<String, History> register : snapshot.entrySet()) {
             String initial = register.getValue().initial();
             List<Operation> operations = register.getValue().operations();
-            Verdict verdict = Linearizability.check(initial, operations, MOST_STEPS);
+            Verdict verdict = Linearizability.check(initial, operations, MAX_STEPS);
             if (verdict == Verdict.UNDECIDED) {
                 undecided++;
             } else if (verdict == Verdict.NO) {
-                faults.add(
+                violations.add(
                         "%s, %s at first:%n%s"
                                 .formatted(
                                         register.getKey(),
                                         initial.isEmpty() ? "unset" : initial,
-                                        HistoryShrinker.shown(
-                                                HistoryShrinker.smallest(
-                                                        initial, operations, MOST_STEPS))));
+                                        HistoryShrinker.format(
+                                                HistoryShrinker.shrink(
+                                                        initial, operations, MAX_STEPS))));
             }
         }
-        return new PartitionReport.CheckResult(faults, undecided);
+        return new PartitionReport.CheckResult(violations, undecided);
     }
 }

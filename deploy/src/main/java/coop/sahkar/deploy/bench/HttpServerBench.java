@@ -13,8 +13,8 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * Servers as developers meet them, over HTTP, with the same model: how fast one answer comes, how
- * fast a long prompt is read, and how much all get who ask at once. They take turns.
+ * Compares servers over HTTP with the same model: single-stream decode speed, prefill speed and
+ * total throughput under concurrency. Measurements alternate between the servers.
  */
 public final class HttpServerBench {
     private static final List<String> PLACES =
@@ -43,12 +43,13 @@ public final class HttpServerBench {
     private final int tokens;
 
     /**
-     * What one server did; medians, in tokens per second where nothing else is said.
+     * One server's medians, in tokens per second unless stated otherwise. The component names are
+     * JSON keys.
      *
-     * @param firstTokenMillis of an answer to a short question
-     * @param decode of one answer, from its first token on
-     * @param prefill of the long prompt
-     * @param crowds of all answers together, by how many there are at once
+     * @param firstTokenMillis the time to first token for a short prompt
+     * @param decode the single-stream speed after the first token
+     * @param prefill the prefill speed for the long prompt
+     * @param crowds the total throughput, by number of concurrent requests
      */
     public record Result(
             double firstTokenMillis, double decode, double prefill, Map<Integer, Double> crowds) {
@@ -60,97 +61,97 @@ public final class HttpServerBench {
     /**
      * Prepares a benchmark.
      *
-     * @param promptTokens of the long prompt, about
-     * @param tokens of each answer
+     * @param promptTokens the approximate length of the long prompt
+     * @param tokens the length of each completion
      */
     public HttpServerBench(int promptTokens, int tokens) {
         this.promptTokens = promptTokens;
         this.tokens = tokens;
     }
 
-    /** Takes a server in. */
+    /** Adds a server to the comparison. */
     public void add(String name, InferenceClient client, String model) {
         servers.put(name, new Samples(new BenchClient(client, model)));
     }
 
     /**
-     * Measures.
+     * Runs the benchmark.
      *
-     * @param crowds how many ask at once, one after the other
-     * @return what each server did, by name
+     * @param concurrencyLevels the numbers of concurrent requests to measure
+     * @return the results by server name
      */
-    public Map<String, Result> run(List<Integer> crowds, int rounds, Consumer<String> step)
+    public Map<String, Result> run(
+            List<Integer> concurrencyLevels, int rounds, Consumer<String> progress)
             throws InterruptedException {
         for (Map.Entry<String, Samples> server : servers.entrySet()) {
-            step.accept("warming up " + server.getKey());
-            server.getValue().warmUp(crowds);
+            progress.accept("warming up " + server.getKey());
+            server.getValue().warmUp(concurrencyLevels);
         }
         for (int round = 0; round < rounds; round++) {
-            step.accept("round %d of %d".formatted(round + 1, rounds));
+            progress.accept("round %d of %d".formatted(round + 1, rounds));
             for (Samples server : servers.values()) {
-                server.take(round, crowds);
+                server.measure(round, concurrencyLevels);
             }
         }
-        Map<String, Result> figures = new LinkedHashMap<>();
-        servers.forEach((name, server) -> figures.put(name, server.figures()));
-        return figures;
+        Map<String, Result> results = new LinkedHashMap<>();
+        servers.forEach((name, server) -> results.put(name, server.result()));
+        return results;
     }
 
-    /** What was measured of one server. */
+    /** The samples of one server. */
     private final class Samples {
         private final BenchClient server;
         private final List<Double> firstTokenMillis = new ArrayList<>();
         private final List<Double> decode = new ArrayList<>();
         private final List<Double> prefill = new ArrayList<>();
-        private final Map<Integer, List<Double>> crowds = new LinkedHashMap<>();
+        private final Map<Integer, List<Double>> throughputs = new LinkedHashMap<>();
 
         Samples(BenchClient server) {
             this.server = server;
         }
 
-        /** Until what a token passes through is compiled, where a server compiles as it goes. */
-        void warmUp(List<Integer> sizes) throws InterruptedException {
-            long began = System.nanoTime();
-            new Samples(server).take(-1, sizes);
-            for (int i = 0; System.nanoTime() - began < WARM_UP_NANOS; i++) {
-                var _ = server.plain(question(-1, -i), tokens);
+        /** Lets a server with a JIT compile its per-token code path. */
+        void warmUp(List<Integer> concurrencyLevels) throws InterruptedException {
+            long startNanos = System.nanoTime();
+            new Samples(server).measure(-1, concurrencyLevels);
+            for (int i = 0; System.nanoTime() - startNanos < WARM_UP_NANOS; i++) {
+                var _ = server.generate(shortPrompt(-1, -i), tokens);
             }
         }
 
-        void take(int round, List<Integer> sizes) throws InterruptedException {
-            Completion answer = server.plain(question(round, 0), tokens);
-            firstTokenMillis.add(answer.timings().firstToken().toNanos() / 1e6);
-            decode.add(Speed.of(answer).decode());
-            prefill.add(Speed.of(server.plain(text(round), 2)).prefill());
-            for (int size : sizes) {
-                List<String> questions =
-                        IntStream.rangeClosed(1, size)
-                                .mapToObj(asker -> question(round, size + asker))
+        void measure(int round, List<Integer> concurrencyLevels) throws InterruptedException {
+            Completion completion = server.generate(shortPrompt(round, 0), tokens);
+            firstTokenMillis.add(completion.timings().firstToken().toNanos() / 1e6);
+            decode.add(Speed.of(completion).decode());
+            prefill.add(Speed.of(server.generate(longPrompt(round), 2)).prefill());
+            for (int concurrency : concurrencyLevels) {
+                List<String> prompts =
+                        IntStream.rangeClosed(1, concurrency)
+                                .mapToObj(client -> shortPrompt(round, concurrency + client))
                                 .toList();
-                crowds.computeIfAbsent(size, _ -> new ArrayList<>())
-                        .add(server.together(questions, tokens));
+                throughputs
+                        .computeIfAbsent(concurrency, _ -> new ArrayList<>())
+                        .add(server.concurrentThroughput(prompts, tokens));
             }
         }
 
-        Result figures() {
-            Map<Integer, Double> together = new LinkedHashMap<>();
-            crowds.forEach((size, speeds) -> together.put(size, Medians.of(speeds)));
+        Result result() {
+            Map<Integer, Double> medians = new LinkedHashMap<>();
+            throughputs.forEach(
+                    (concurrency, speeds) -> medians.put(concurrency, Medians.of(speeds)));
             return new Result(
-                    Medians.of(firstTokenMillis),
-                    Medians.of(decode),
-                    Medians.of(prefill),
-                    together);
+                    Medians.of(firstTokenMillis), Medians.of(decode), Medians.of(prefill), medians);
         }
     }
 
-    /** No two begin alike, so that nothing is known of them already. */
-    private static String question(int round, int asker) {
-        String place = PLACES.get(Math.floorMod(asker, PLACES.size()));
+    /** Every prompt starts differently, to avoid prefix cache hits. */
+    private static String shortPrompt(int round, int client) {
+        String place = PLACES.get(Math.floorMod(client, PLACES.size()));
         return "Story %d of round %d, about a %s, told at great length:\n\nIt was a cold morning"
-                .formatted(asker, round + 1, place);
+                .formatted(client, round + 1, place);
     }
 
-    private String text(int round) {
+    private String longPrompt(int round) {
         return new Random(round)
                 .ints(promptTokens, 0, PLACES.size())
                 .mapToObj(PLACES::get)

@@ -23,26 +23,25 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The ceiling of a chain on this machine: the parts that the workers hold, in this process, on a
- * thread for each. They hand the hidden states over in memory and never sleep, so what this loses
- * against the whole model no link and no engine can win back: it is lost because the processors
- * take turns.
+ * The upper bound for a chain on this machine: the workers' shards in this process, one thread
+ * each. The threads pass hidden states in memory and spin instead of sleeping. Any slowdown against
+ * the whole model comes from switching between CPUs, and no link or engine can recover it.
  */
 final class InProcessPipeline implements AutoCloseable {
-    private final List<PipelineStage> parts;
+    private final List<PipelineStage> stages;
     private @Nullable PipelineRun prefilled;
 
-    private InProcessPipeline(List<PipelineStage> parts) {
-        this.parts = List.copyOf(parts);
+    private InProcessPipeline(List<PipelineStage> stages) {
+        this.stages = List.copyOf(stages);
     }
 
     /**
-     * Cuts a model as the workers have it, and begins to load the parts.
+     * Splits a model into the same shards as the workers have, and starts loading them.
      *
-     * @param spans in the order of the chain
-     * @param folder takes the shards
+     * @param spans in route order
+     * @param folder the directory for the shard files
      */
-    static InProcessPipeline cut(
+    static InProcessPipeline create(
             LlamaLibrary library, Path model, List<Span> spans, Path folder, BenchPlan plan)
             throws IOException, InterruptedException {
         try (GgufFile file = GgufFile.open(model)) {
@@ -53,19 +52,19 @@ final class InProcessPipeline implements AutoCloseable {
                             1,
                             ProgressListener.NONE);
             StageOptions options = BaselineModel.options(plan.threads(), plan.kvPositions());
-            List<PipelineStage> parts = new ArrayList<>();
+            List<PipelineStage> stages = new ArrayList<>();
             for (Span span : spans) {
                 Path shard = folder.resolve("part-%d.gguf".formatted(span.first()));
                 ShardPlan shardPlan = ShardPlan.of(manifest, span, file.metadata());
                 GgufWriter.write(
                         shardPlan.layout(),
                         (index, offset, into) ->
-                                copy(file, shardPlan.pieces().get(index), offset, into),
+                                copy(file, shardPlan.tensors().get(index), offset, into),
                         shard,
                         ProgressListener.NONE);
-                parts.add(new PipelineStage(library, shard, span, manifest.blockCount(), options));
+                stages.add(new PipelineStage(library, shard, span, manifest.blockCount(), options));
             }
-            return new InProcessPipeline(parts);
+            return new InProcessPipeline(stages);
         }
     }
 
@@ -83,32 +82,32 @@ final class InProcessPipeline implements AutoCloseable {
         };
     }
 
-    /** Computes a prompt, after which it may be {@linkplain #decode gone on} from. */
+    /** Prefills a prompt for {@link #decode}. */
     void prefill(int[] prompt) throws InterruptedException {
-        PipelineRun relay = PipelineRun.prefill(parts.size(), prompt);
-        var _ = play(relay);
-        prefilled = relay;
+        PipelineRun run = PipelineRun.prefill(stages.size(), prompt);
+        var _ = execute(run);
+        prefilled = run;
     }
 
     /**
-     * Goes on from the prompt computed last, greedily, as often as it is asked.
+     * Decodes greedily from the last prefilled prompt; may be called repeatedly.
      *
-     * @param tokens of the answer, the first of which is there already
-     * @return tokens per second from the first to the last
+     * @param tokens the output length, including the first token, which prefill produced
+     * @return tokens per second from the first token to the last
      */
     double decode(int tokens) throws InterruptedException {
-        return play(requireNonNull(prefilled, "no prompt was computed").decode(tokens));
+        return execute(requireNonNull(prefilled, "no prompt was computed").decode(tokens));
     }
 
-    private double play(PipelineRun relay) throws InterruptedException {
-        for (int i = 0; i < parts.size(); i++) {
-            parts.get(i).play(relay, i);
+    private double execute(PipelineRun run) throws InterruptedException {
+        for (int i = 0; i < stages.size(); i++) {
+            stages.get(i).submit(run, i);
         }
-        return relay.finish();
+        return run.finish();
     }
 
     @Override
     public void close() {
-        parts.forEach(PipelineStage::close);
+        stages.forEach(PipelineStage::close);
     }
 }

@@ -9,7 +9,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** llama.cpp's own server with a whole model, in a process of its own on this machine. */
+/** A local llama-server process that runs the whole model. */
 public final class LlamaServer implements AutoCloseable {
     private static final int HTTP_OK = 200;
 
@@ -20,17 +20,18 @@ public final class LlamaServer implements AutoCloseable {
     }
 
     /**
-     * How it is started.
+     * The launch options.
      *
-     * @param program llama-server
-     * @param threads that it computes with
-     * @param chats that it answers at once
-     * @param chatTokens that each of them may have
-     * @param more arguments
+     * @param program the llama-server executable
+     * @param threads the number of compute threads
+     * @param slots the number of concurrent requests
+     * @param tokensPerSlot the context length of each request
+     * @param extraArguments additional arguments
      */
-    public record Setup(Path program, int threads, int chats, int chatTokens, List<String> more) {
+    public record Setup(
+            Path program, int threads, int slots, int tokensPerSlot, List<String> extraArguments) {
         public Setup {
-            more = List.copyOf(more);
+            extraArguments = List.copyOf(extraArguments);
         }
 
         private List<String> arguments(Path model) {
@@ -42,24 +43,24 @@ public final class LlamaServer implements AutoCloseable {
                                     "--threads",
                                     String.valueOf(threads),
                                     "--parallel",
-                                    String.valueOf(chats),
+                                    String.valueOf(slots),
                                     "--ctx-size",
-                                    String.valueOf(chats * chatTokens)));
-            all.addAll(more);
+                                    String.valueOf(slots * tokensPerSlot)));
+            all.addAll(extraArguments);
             return all;
         }
     }
 
     /**
-     * Starts it and waits until it has loaded the model.
+     * Starts the server and waits until it has loaded the model.
      *
-     * @throws BenchException in a sentence, if it does not come to that
+     * @throws BenchException if it does not become ready
      */
     public static LlamaServer start(Setup setup, Path model) throws InterruptedException {
         try {
             LlamaServer started =
                     new LlamaServer(LocalServer.start(setup.program, setup.arguments(model)));
-            if (started.ready()) {
+            if (started.awaitReady()) {
                 return started;
             }
             started.close();
@@ -70,26 +71,26 @@ public final class LlamaServer implements AutoCloseable {
         }
     }
 
-    private boolean ready() throws InterruptedException {
+    private boolean awaitReady() throws InterruptedException {
         HttpRequest health = HttpRequest.newBuilder(URI.create(url() + "/health")).build();
         try (HttpClient client = HttpClient.newHttpClient()) {
-            return server.await(() -> serves(client, health));
+            return server.await(() -> isHealthy(client, health));
         }
     }
 
-    private static boolean serves(HttpClient client, HttpRequest health) {
+    private static boolean isHealthy(HttpClient client, HttpRequest health) {
         try {
             return client.send(health, HttpResponse.BodyHandlers.discarding()).statusCode()
                     == HTTP_OK;
         } catch (IOException _) {
-            return false; // it does not listen yet
+            return false; // not listening yet
         } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
             return false;
         }
     }
 
-    /** Where it answers. */
+    /** The base URL. */
     public String url() {
         return "http://" + server.address();
     }

@@ -13,28 +13,33 @@ import java.util.function.Supplier;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** The tiers' settings as a coordinator's page tells them: as it knows them itself. */
+/**
+ * Reads tier settings from {@code /v1/policy}, which serves the coordinator's local, possibly stale
+ * state.
+ */
 final class LocalPolicyReader implements Supplier<Map<String, String>> {
-    private static final Duration PATIENCE = Duration.ofSeconds(10);
-    private static final HttpClient HTTP = HttpClient.newBuilder().connectTimeout(PATIENCE).build();
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
+    private static final HttpClient HTTP = HttpClient.newBuilder().connectTimeout(TIMEOUT).build();
     private static final JsonMapper JSON = JsonMapper.builder().build();
 
     private final HttpRequest request;
 
     /**
-     * @param gateway {@code host:port}
+     * Creates a reader.
+     *
+     * @param gateway the coordinator's address as {@code host:port}
      */
     LocalPolicyReader(String gateway) {
         this.request =
                 HttpRequest.newBuilder(URI.create("http://" + gateway + "/v1/policy"))
-                        .timeout(PATIENCE)
+                        .timeout(TIMEOUT)
                         .build();
     }
 
     @Override
     public Map<String, String> get() {
         Map<String, String> settings = new TreeMap<>();
-        for (Map.Entry<String, JsonNode> tier : page().get("tiers").properties()) {
+        for (Map.Entry<String, JsonNode> tier : fetchPolicy().get("tiers").properties()) {
             JsonNode limit = tier.getValue().get("tokens_per_day");
             if (!limit.isNull()) {
                 settings.put("tiers.%s.tokens_per_day".formatted(tier.getKey()), limit.asString());
@@ -43,7 +48,7 @@ final class LocalPolicyReader implements Supplier<Map<String, String>> {
         return settings;
     }
 
-    private JsonNode page() {
+    private JsonNode fetchPolicy() {
         try {
             return JSON.readTree(HTTP.send(request, HttpResponse.BodyHandlers.ofString()).body());
         } catch (IOException e) {

@@ -11,12 +11,12 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 
-/** Somebody else's server in a process of its own, on a free port of this machine. */
+/** A third-party server, run as a child process on a free loopback port. */
 final class LocalServer implements AutoCloseable {
     private static final String HOST = "127.0.0.1";
-    private static final int START_SECONDS = 300;
-    private static final int LOOK_MILLIS = 100;
-    private static final int END_SECONDS = 5;
+    private static final int START_TIMEOUT_SECONDS = 300;
+    private static final int POLL_MILLIS = 100;
+    private static final int STOP_TIMEOUT_SECONDS = 5;
 
     private final Process process;
     private final int port;
@@ -27,10 +27,10 @@ final class LocalServer implements AutoCloseable {
     }
 
     /**
-     * Starts it, and does not wait.
+     * Starts the process without waiting for it.
      *
-     * @param program takes {@code --host} and {@code --port}
-     * @param arguments beside these
+     * @param program must accept {@code --host} and {@code --port}
+     * @param arguments all other arguments
      */
     static LocalServer start(Path program, List<String> arguments) throws IOException {
         int port = FreePort.pick();
@@ -45,30 +45,29 @@ final class LocalServer implements AutoCloseable {
         return new LocalServer(process, port);
     }
 
-    /** Waits until it is so; false if the process ends before, or nothing comes of it. */
+    /** Waits for a condition; false if the process exits or the timeout expires first. */
     boolean await(BooleanSupplier ready) throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_SECONDS);
-        while (process.isAlive() && System.nanoTime() - end < 0) {
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_TIMEOUT_SECONDS);
+        while (process.isAlive() && System.nanoTime() - deadline < 0) {
             if (ready.getAsBoolean()) {
                 return true;
             }
-            Thread.sleep(LOOK_MILLIS);
+            Thread.sleep(POLL_MILLIS);
         }
         return false;
     }
 
-    /** Whether somebody listens at its port. */
-    boolean listens() {
+    boolean isListening() {
         try (Socket socket = new Socket()) {
             socket.connect(
-                    new InetSocketAddress(InetAddress.getLoopbackAddress(), port), LOOK_MILLIS);
+                    new InetSocketAddress(InetAddress.getLoopbackAddress(), port), POLL_MILLIS);
             return true;
         } catch (IOException _) {
             return false;
         }
     }
 
-    /** Host and port. */
+    /** The address as {@code host:port}. */
     String address() {
         return HOST + ":" + port;
     }
@@ -77,7 +76,7 @@ final class LocalServer implements AutoCloseable {
     public void close() {
         process.destroy();
         try {
-            if (process.waitFor(END_SECONDS, TimeUnit.SECONDS)) {
+            if (process.waitFor(STOP_TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
                 return;
             }
         } catch (InterruptedException e) {

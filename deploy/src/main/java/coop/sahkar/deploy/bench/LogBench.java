@@ -41,19 +41,20 @@ import java.util.function.Consumer;
 import java.util.function.IntConsumer;
 
 /**
- * How much the coordinators' log takes: three nodes with a disk each under one folder, in one
- * process, and the commands of a large pool. Each kind is written as fast as it goes, and then all
- * at the rates that the pool needs. A refusal ends it: only what changed the state counts.
+ * Measures the throughput of the coordinators' Raft log with the commands of a large pool. Three
+ * nodes run in one process, each with its own directory. Each kind of command is first written at
+ * the maximum rate, then all kinds together at the rates that the pool needs. A rejected command
+ * aborts the run, because only commands that change the state count.
  */
 public final class LogBench implements AutoCloseable {
     private static final List<String> NODES = List.of("c1", "c2", "c3");
     private static final int START_MILLIS = 30_000;
     private static final int BLOCKS = 80;
-    private static final int FILLERS = 64;
+    private static final int REGISTRATION_THREADS = 64;
     private static final long GIGA = 1_000_000_000L;
 
     private final Plan plan;
-    private final Consumer<String> step;
+    private final Consumer<String> progress;
     private final AtomicLong ids = new AtomicLong();
     private final AtomicLong restarts = new AtomicLong();
     private final AtomicLong generations = new AtomicLong();
@@ -64,22 +65,24 @@ public final class LogBench implements AutoCloseable {
     private final ModelManifest model = model();
 
     /**
-     * What is to be done.
+     * The benchmark parameters. The component names are JSON keys.
      *
-     * @param workers in the pool
-     * @param requestsPerSecond by as many accounts
-     * @param writers of small commands at once
-     * @param seconds for each part
+     * @param workers the number of workers in the pool
+     * @param requestsPerSecond the request rate, with each request from a different account
+     * @param writers concurrent writers of small commands
+     * @param seconds the duration of each phase
      */
     public record Plan(int workers, int requestsPerSecond, int writers, int seconds) {}
 
     /**
-     * @param folder empty; the logs are written there
-     * @param step is told what is done next
+     * Starts the three nodes.
+     *
+     * @param folder an empty directory for the logs
+     * @param progress receives progress messages
      */
-    public LogBench(Plan plan, Path folder, Consumer<String> step) throws IOException {
+    public LogBench(Plan plan, Path folder, Consumer<String> progress) throws IOException {
         this.plan = plan;
-        this.step = step;
+        this.progress = progress;
         List<RaftNode.Address> addresses = new ArrayList<>();
         for (String id : NODES) {
             addresses.add(new RaftNode.Address(id, "127.0.0.1", FreePort.pick()));
@@ -91,19 +94,19 @@ public final class LogBench implements AutoCloseable {
                                         () -> start(self, addresses, folder), threads))
                         .toList();
         try {
-            starting.forEach(one -> nodes.add(one.join()));
+            starting.forEach(future -> nodes.add(future.join()));
         } catch (CompletionException e) {
             threads.close();
-            for (CompletableFuture<RatisLog> one : starting) {
-                var _ = one.thenAccept(RatisLog::close);
+            for (CompletableFuture<RatisLog> future : starting) {
+                var _ = future.thenAccept(RatisLog::close);
             }
             throw new BenchException("The log cannot be started: " + e.getMessage(), e);
         }
     }
 
-    private RatisLog start(RaftNode.Address self, List<RaftNode.Address> all, Path folder) {
+    private RatisLog start(RaftNode.Address self, List<RaftNode.Address> peers, Path folder) {
         return RatisLog.start(
-                new RaftNode(RaftNode.UNNAMED, self, all, false),
+                new RaftNode(RaftNode.DEFAULT_GROUP_ID, self, peers, false),
                 folder.resolve(self.id()),
                 () -> new CommandId(1, ids.incrementAndGet()),
                 START_MILLIS,
@@ -111,41 +114,45 @@ public final class LogBench implements AutoCloseable {
                 Time.system());
     }
 
-    /** Some seconds for each part, and those it takes to fill the pool. */
+    /** Registers the workers, then runs each phase for the planned duration. */
     public LogReport run() {
         try {
-            step.accept("filling the state with %,d workers".formatted(plan.workers()));
+            progress.accept("filling the state with %,d workers".formatted(plan.workers()));
             propose(0, new PublishModel(model, List.of("sahkar://127.0.0.1:1"), 1, 1));
-            fill();
-            List<LogReport.CommandStats> fast = new ArrayList<>();
-            List<LogReport.CommandStats> needed = new ArrayList<>();
-            step.accept("writing each kind of command as fast as it goes");
+            registerWorkers();
+            List<LogReport.CommandStats> maxRate = new ArrayList<>();
+            List<LogReport.CommandStats> requiredRate = new ArrayList<>();
+            progress.accept("writing each kind of command as fast as it goes");
             for (Load load : loads()) {
-                fast.add(write(load, 0).kind());
+                maxRate.add(write(load, 0).kind());
             }
-            step.accept("writing all of them as often as the pool needs it");
-            List<CompletableFuture<WriteSamples>> beside =
+            progress.accept("writing all of them as often as the pool needs it");
+            List<CompletableFuture<WriteSamples>> concurrentRuns =
                     loads().stream()
                             .map(load ->
                                     CompletableFuture.supplyAsync(
-                                            () -> write(load, load.needed()), threads))
+                                            () -> write(load, load.requiredPerSecond()), threads))
                             .toList();
-            beside.forEach(one -> needed.add(one.join().kind()));
-            return new LogReport(plan, fast, needed, loads().stream().map(Load::needed).toList());
+            concurrentRuns.forEach(future -> requiredRate.add(future.join().kind()));
+            return new LogReport(
+                    plan,
+                    maxRate,
+                    requiredRate,
+                    loads().stream().map(Load::requiredPerSecond).toList());
         } catch (LogUnavailableException | CompletionException e) {
             throw new BenchException("The log gave up: " + e.getMessage(), e);
         }
     }
 
     /**
-     * Commands of one kind.
+     * The workload for one kind of command.
      *
-     * @param name for people
-     * @param writers at once
-     * @param needed how many the pool writes in a second
-     * @param write writes one, as the writer of that number
+     * @param name the display name
+     * @param writers the number of concurrent writers
+     * @param requiredPerSecond commands per second that the pool needs
+     * @param write writes one command, given the writer's index
      */
-    private record Load(String name, int writers, double needed, IntConsumer write) {}
+    private record Load(String name, int writers, double requiredPerSecond, IntConsumer write) {}
 
     private record WriteSamples(String name, double seconds, List<Double> millis) {
         LogReport.CommandStats kind() {
@@ -155,20 +162,24 @@ public final class LogBench implements AutoCloseable {
 
     private List<Load> loads() {
         return List.of(
-                new Load("small", plan.writers(), LogReport.smallNeeded(plan), this::restart),
-                new Load("usage", NODES.size(), LogReport.usageNeeded(plan), this::usage),
-                new Load("placement", 1, LogReport.placementsNeeded(), _ -> place()));
+                new Load(
+                        "small",
+                        plan.writers(),
+                        LogReport.smallCommandRate(plan),
+                        this::restartWorker),
+                new Load("usage", NODES.size(), LogReport.usageBatchRate(plan), this::postUsage),
+                new Load("placement", 1, LogReport.placementRate(), _ -> adoptPlacement()));
     }
 
-    /** A worker registers anew. */
-    private void restart(int writer) {
+    /** Registers a worker again, as after a restart. */
+    private void restartWorker(int writer) {
         long number = restarts.incrementAndGet();
         int worker = (int) (number % plan.workers());
         propose(writer, new RegisterWorker(worker(worker, number)));
     }
 
-    /** One coordinator's batch, as long as it may be. */
-    private void usage(int writer) {
+    /** Posts a usage batch of the maximum size for one coordinator. */
+    private void postUsage(int writer) {
         int half = UsageBatch.MAX_ENTRIES / 2;
         long sequence = sequences.get(writer).incrementAndGet();
         SortedMap<String, Work> payers = new TreeMap<>();
@@ -188,8 +199,8 @@ public final class LogBench implements AutoCloseable {
                                 coordinator, 1, sequence, sequence, payers, workers, unproven)));
     }
 
-    /** Another plan for the whole pool, through whoever leads, as the product does. */
-    private void place() {
+    /** Proposes a new placement for the whole pool through the leader, as in production. */
+    private void adoptPlacement() {
         long generation = generations.incrementAndGet();
         SortedMap<String, List<AssignedShard>> assignments = new TreeMap<>();
         for (int i = 0; i < plan.workers(); i++) {
@@ -199,25 +210,25 @@ public final class LogBench implements AutoCloseable {
         }
         int leader = 0;
         for (int i = 0; i < nodes.size(); i++) {
-            leader = nodes.get(i).leads() ? i : leader;
+            leader = nodes.get(i).isLeader() ? i : leader;
         }
         propose(leader, new AdoptPlacement(new Placement(generation, generation - 1, assignments)));
     }
 
-    private void fill() {
-        List<CompletableFuture<Void>> all = new ArrayList<>();
-        for (int filler = 0; filler < FILLERS; filler++) {
-            int first = filler;
-            all.add(
+    private void registerWorkers() {
+        List<CompletableFuture<Void>> futures = new ArrayList<>();
+        for (int thread = 0; thread < REGISTRATION_THREADS; thread++) {
+            int first = thread;
+            futures.add(
                     CompletableFuture.runAsync(
                             () -> {
-                                for (int i = first; i < plan.workers(); i += FILLERS) {
+                                for (int i = first; i < plan.workers(); i += REGISTRATION_THREADS) {
                                     propose(i, new RegisterWorker(worker(i, 0)));
                                 }
                             },
                             threads));
         }
-        all.forEach(CompletableFuture::join);
+        futures.forEach(CompletableFuture::join);
     }
 
     private void propose(int writer, Command command) {
@@ -229,33 +240,44 @@ public final class LogBench implements AutoCloseable {
     }
 
     /**
-     * @param perSecond by all writers together; 0 for as many as go
+     * Runs one workload.
+     *
+     * @param perSecond the total rate of all writers; 0 for the maximum rate
      */
     private WriteSamples write(Load load, double perSecond) {
         ConcurrentLinkedQueue<Double> millis = new ConcurrentLinkedQueue<>();
-        long begun = System.nanoTime();
-        long length = TimeUnit.SECONDS.toNanos(plan.seconds());
+        long startNanos = System.nanoTime();
+        long durationNanos = TimeUnit.SECONDS.toNanos(plan.seconds());
         List<CompletableFuture<Void>> writers = new ArrayList<>();
         for (int i = 0; i < load.writers(); i++) {
             int writer = i;
-            long pause = perSecond == 0 ? 0 : (long) (load.writers() / perSecond * 1e9);
-            long first = begun + pause * writer / load.writers();
+            long intervalNanos = perSecond == 0 ? 0 : (long) (load.writers() / perSecond * 1e9);
+            long first = startNanos + intervalNanos * writer / load.writers();
             writers.add(
                     CompletableFuture.runAsync(
-                            () -> keepWriting(load, writer, first, pause, begun + length, millis),
+                            () ->
+                                    writeOnSchedule(
+                                            load,
+                                            writer,
+                                            first,
+                                            intervalNanos,
+                                            startNanos + durationNanos,
+                                            millis),
                             threads));
         }
         writers.forEach(CompletableFuture::join);
-        double seconds = (System.nanoTime() - begun) / 1e9;
+        double seconds = (System.nanoTime() - startNanos) / 1e9;
         return new WriteSamples(load.name(), seconds, List.copyOf(millis));
     }
 
-    /** At its own times, however long the one before took: who comes late has waited. */
-    private static void keepWriting(
+    /**
+     * Writes on a fixed schedule. Latency counts from the due time, to avoid coordinated omission.
+     */
+    private static void writeOnSchedule(
             Load load,
             int writer,
             long firstNanos,
-            long pauseNanos,
+            long intervalNanos,
             long endNanos,
             ConcurrentLinkedQueue<Double> millis) {
         long due = firstNanos;
@@ -266,15 +288,15 @@ public final class LogBench implements AutoCloseable {
                 Thread.currentThread().interrupt();
                 return;
             }
-            long from = pauseNanos == 0 ? System.nanoTime() : due;
+            long from = intervalNanos == 0 ? System.nanoTime() : due;
             load.write().accept(writer);
             millis.add((System.nanoTime() - from) / 1e6);
-            due += pauseNanos;
+            due += intervalNanos;
         }
     }
 
-    private static String name(int worker) {
-        return "w%05d".formatted(worker);
+    private static String name(int number) {
+        return "w%05d".formatted(number);
     }
 
     private static WorkerRecord worker(int number, long atMillis) {
@@ -304,21 +326,22 @@ public final class LogBench implements AutoCloseable {
                         .setOldestLlama("b4916")
                         .setGgufVersion(3)
                         .setKvBytesPerPositionPerBlock(16);
-        long offset = add(manifest, "token_embd.weight", 1024, List.of(64L, 32L));
+        long offset = addTensor(manifest, "token_embd.weight", 1024, List.of(64L, 32L));
         for (int i = 0; i < BLOCKS; i++) {
-            offset = add(manifest, "blk." + i + ".attn_q.weight", offset, List.of(64L, 64L));
+            offset = addTensor(manifest, "blk." + i + ".attn_q.weight", offset, List.of(64L, 64L));
         }
-        offset = add(manifest, "output_norm.weight", offset, List.of(64L));
-        Blob head = Blob.newBuilder().setOffset(24).setBytes(1000).setSha256(sha()).build();
+        offset = addTensor(manifest, "output_norm.weight", offset, List.of(64L));
+        Blob head = Blob.newBuilder().setOffset(24).setBytes(1000).setSha256(zeroSha256()).build();
         return ManifestReader.read(
                 manifest.setFileBytes(offset).setKeyValues(head).build().toByteArray());
     }
 
-    private static ByteString sha() {
+    private static ByteString zeroSha256() {
         return ByteString.copyFrom(new byte[32]);
     }
 
-    private static long add(Manifest.Builder manifest, String name, long offset, List<Long> shape) {
+    private static long addTensor(
+            Manifest.Builder manifest, String name, long offset, List<Long> shape) {
         long bytes = shape.stream().reduce(4L, (a, b) -> a * b);
         manifest.addTensors(
                 TensorEntryMessage.newBuilder()
@@ -328,7 +351,7 @@ public final class LogBench implements AutoCloseable {
                                 Blob.newBuilder()
                                         .setOffset(offset)
                                         .setBytes(bytes)
-                                        .setSha256(sha())));
+                                        .setSha256(zeroSha256())));
         return offset + bytes;
     }
 

@@ -7,41 +7,42 @@ import java.util.List;
 import java.util.Locale;
 
 /**
- * What the log took, and what part of it a pool needs.
+ * The measured throughput of the Raft log, and the share of it that a pool needs. The component
+ * names are JSON keys.
  *
- * @param plan the pool
- * @param fast each kind of command alone, as fast as it went
- * @param beside each kind at the rate that is needed, all at the same time
- * @param neededPerSecond that rate of each kind
+ * @param plan the size of the pool
+ * @param fast each kind of command alone, at the maximum rate
+ * @param beside all kinds concurrently, each at its required rate
+ * @param neededPerSecond the required rate of each kind
  */
 public record LogReport(
         LogBench.Plan plan,
         List<CommandStats> fast,
         List<CommandStats> beside,
         List<Double> neededPerSecond) {
-    /** Every worker starts anew so often, and some other is forgotten for it. */
+    /** Assumed interval at which each worker restarts; each restart also removes another worker. */
     private static final int RESTART_SECONDS = 7_200;
 
-    /** A coordinator posts usage so often. */
+    /** Interval at which a coordinator posts usage. */
     private static final int USAGE_SECONDS = 10;
 
     private static final int COORDINATORS = 3;
 
-    /** While workers come and go all the time, the leader plans anew so often. */
+    /** Interval at which the leader replans under constant worker churn. */
     private static final double PLAN_SECONDS = 1.5;
 
-    /** What else is small: usage of the day, keys, policy. */
-    private static final double SUNDRY_PER_SECOND = 0.2;
+    /** Other small commands: daily usage, keys and policy. */
+    private static final double OTHER_COMMANDS_PER_SECOND = 0.2;
 
     /**
-     * Commands of one kind.
+     * Results for one kind of command.
      *
-     * @param name small (a worker registers), usage (a full batch), placement (of all workers)
-     * @param perSecond how many were acknowledged
-     * @param p50Millis median time until the acknowledgement
-     * @param p99Millis of a hundred, the slowest but one
-     * @param worstMillis the slowest
-     * @param count how many there were
+     * @param name small (a worker registration), usage (a full batch) or placement (of all workers)
+     * @param perSecond the rate of acknowledged commands
+     * @param p50Millis the median time until acknowledgement
+     * @param p99Millis the 99th percentile
+     * @param worstMillis the maximum
+     * @param count the number of commands
      */
     public record CommandStats(
             String name,
@@ -66,44 +67,45 @@ public record LogReport(
         }
     }
 
-    /** Registrations and what is as small, in a second. */
-    static double smallNeeded(LogBench.Plan plan) {
-        return 2.0 * plan.workers() / RESTART_SECONDS + SUNDRY_PER_SECOND;
+    /** Registrations and other small commands per second. */
+    static double smallCommandRate(LogBench.Plan plan) {
+        return 2.0 * plan.workers() / RESTART_SECONDS + OTHER_COMMANDS_PER_SECOND;
     }
 
     /**
-     * Full batches in a second, if every worker earned and every request was another account's at
-     * every coordinator.
+     * Full batches per second in the worst case: at each coordinator every worker earns, and every
+     * request comes from a different account.
      */
-    static double usageNeeded(LogBench.Plan plan) {
+    static double usageBatchRate(LogBench.Plan plan) {
         double payers = (double) plan.requestsPerSecond() * USAGE_SECONDS / COORDINATORS;
         double batches = Math.ceil((plan.workers() + payers) / UsageBatch.MAX_ENTRIES);
         return COORDINATORS * batches / USAGE_SECONDS;
     }
 
-    /** Plans in a second. */
-    static double placementsNeeded() {
+    /** Placements per second. */
+    static double placementRate() {
         return 1 / PLAN_SECONDS;
     }
 
     /**
-     * The part of the log's time that the pool takes: what is needed of each kind, of what goes.
+     * The fraction of the log's capacity that the pool uses: required over maximum rate, summed
+     * over all kinds.
      */
-    public double neededPart() {
-        double part = 0;
+    public double utilization() {
+        double share = 0;
         for (int i = 0; i < fast.size(); i++) {
-            part += neededPerSecond.get(i) / fast.get(i).perSecond();
+            share += neededPerSecond.get(i) / fast.get(i).perSecond();
         }
-        return part;
+        return share;
     }
 
-    /** For people. */
+    /** Formats the results for the terminal. */
     public String table() {
         Table table =
                 new Table("COMMANDS", "PER SECOND", "NEEDED", "PART", "P50, MS", "P99", "SLOWEST");
         for (int i = 0; i < fast.size(); i++) {
             double needed = neededPerSecond.get(i);
-            row(table, fast.get(i), needed, needed / fast.get(i).perSecond());
+            addRow(table, fast.get(i), needed, needed / fast.get(i).perSecond());
         }
         for (CommandStats kind : beside) {
             Object[] cells = {
@@ -118,13 +120,13 @@ public record LogReport(
             table.row(cells);
         }
         return "%s%n%,d workers and %,d requests a second need %.3f of what the log takes%n"
-                .formatted(table, plan.workers(), plan.requestsPerSecond(), neededPart());
+                .formatted(table, plan.workers(), plan.requestsPerSecond(), utilization());
     }
 
-    private static void row(Table table, CommandStats kind, double needed, double part) {
+    private static void addRow(Table table, CommandStats kind, double needed, double share) {
         List<Object> cells = new ArrayList<>();
         cells.addAll(List.of(kind.name(), of(kind.perSecond()), "%.2f".formatted(needed)));
-        cells.addAll(List.of("%.4f".formatted(part), of(kind.p50Millis())));
+        cells.addAll(List.of("%.4f".formatted(share), of(kind.p50Millis())));
         cells.addAll(List.of(of(kind.p99Millis()), of(kind.worstMillis())));
         table.row(cells.toArray());
     }

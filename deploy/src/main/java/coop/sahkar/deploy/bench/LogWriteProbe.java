@@ -21,16 +21,16 @@ import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /**
- * Writes to the log through all coordinators in turn and remembers what was acknowledged: workers
- * that lend one byte register and leave. Several write at once, so that one that waits for an
- * answer does not keep the others from being answered.
+ * Writes commands to the Raft log through all coordinators in turn, and records which were
+ * acknowledged. Each command registers a dummy worker that lends one byte. Several writers run
+ * concurrently, so that one blocked write does not stall the others.
  */
 final class LogWriteProbe implements AutoCloseable {
     private static final int WRITERS = 3;
     private static final int PAUSE_MILLIS = 500;
-    private static final int AGAIN_MILLIS = 100;
-    private static final int ANSWER_MILLIS = 10_000;
-    private static final int LONG_MILLIS = 3_000;
+    private static final int RETRY_MILLIS = 100;
+    private static final int TIMEOUT_MILLIS = 10_000;
+    private static final int SLOW_MILLIS = 3_000;
     private static final String PREFIX = "probe-";
 
     private final ClusterPool pool;
@@ -40,11 +40,13 @@ final class LogWriteProbe implements AutoCloseable {
     private final List<Double> waitMillis = new ArrayList<>(); // guarded by this
     private long lastAckNanos; // guarded by this
     private long longestGapNanos; // guarded by this
-    private int refused; // guarded by this
-    private volatile boolean over;
+    private int failedAttempts; // guarded by this
+    private volatile boolean stopped;
 
     /**
-     * @param step is told of commands that took long
+     * Creates the probe.
+     *
+     * @param step receives messages about slow commands
      */
     LogWriteProbe(ClusterPool pool, Consumer<String> step) {
         this.pool = pool;
@@ -62,9 +64,9 @@ final class LogWriteProbe implements AutoCloseable {
     }
 
     private void write(int writer) {
-        for (int turn = writer; !over; turn++) {
+        for (int sequence = writer; !stopped; sequence++) {
             try {
-                acknowledged(PREFIX + "%d-%06d".formatted(writer, turn), turn);
+                acknowledged(PREFIX + "%d-%06d".formatted(writer, sequence), sequence);
                 TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
             } catch (InterruptedException e) {
                 return;
@@ -72,48 +74,51 @@ final class LogWriteProbe implements AutoCloseable {
         }
     }
 
-    /** Sends one command to one coordinator after the other until one acknowledges it. */
-    private void acknowledged(String id, int turn) throws InterruptedException {
-        long begun = System.nanoTime();
-        List<String> tried = new ArrayList<>();
-        for (int i = 0; !over; i++) {
+    /** Sends one command to each coordinator in turn until one acknowledges it. */
+    private void acknowledged(String id, int sequence) throws InterruptedException {
+        long startNanos = System.nanoTime();
+        List<String> attempts = new ArrayList<>();
+        for (int i = 0; !stopped; i++) {
             List<String> coordinators = pool.ids();
-            String coordinator = coordinators.get((turn + i) % coordinators.size());
-            long asked = System.nanoTime();
-            String said = register(id, coordinator);
+            String coordinator = coordinators.get((sequence + i) % coordinators.size());
+            long attemptNanos = System.nanoTime();
+            String error = register(id, coordinator);
             long now = System.nanoTime();
-            tried.add("%s after %.0f ms: %s".formatted(coordinator, (now - asked) / 1e6, said));
-            if (said.isEmpty()) {
-                took(id, begun, now, tried);
+            attempts.add(
+                    "%s after %.0f ms: %s"
+                            .formatted(coordinator, (now - attemptNanos) / 1e6, error));
+            if (error.isEmpty()) {
+                recordAck(id, startNanos, now, attempts);
                 return;
             }
             synchronized (this) {
-                refused++;
+                failedAttempts++;
             }
-            TimeUnit.MILLISECONDS.sleep(AGAIN_MILLIS);
+            TimeUnit.MILLISECONDS.sleep(RETRY_MILLIS);
         }
     }
 
-    private synchronized void took(String id, long begun, long now, List<String> tried) {
+    private synchronized void recordAck(
+            String id, long startNanos, long now, List<String> attempts) {
         longestGapNanos = Math.max(longestGapNanos, now - lastAckNanos);
         lastAckNanos = now;
         acked.add(id);
-        waitMillis.add((now - begun) / 1e6);
-        if (now - begun > TimeUnit.MILLISECONDS.toNanos(LONG_MILLIS)) {
+        waitMillis.add((now - startNanos) / 1e6);
+        if (now - startNanos > TimeUnit.MILLISECONDS.toNanos(SLOW_MILLIS)) {
             step.accept(
                     "a command was acknowledged after %.0f ms; asked were %s"
-                            .formatted((now - begun) / 1e6, tried));
+                            .formatted((now - startNanos) / 1e6, attempts));
         }
     }
 
-    /** Empty if it was acknowledged, else why not. */
+    /** Returns an empty string if the registration was acknowledged, otherwise the error. */
     private String register(String id, String coordinator) {
-        CompletableFuture<String> said = new CompletableFuture<>();
-        StreamObserver<WorkerMessage> hello =
+        CompletableFuture<String> result = new CompletableFuture<>();
+        StreamObserver<WorkerMessage> stream =
                 WorkerControlGrpc.newStub(pool.channel(coordinator))
-                        .withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS)
-                        .attach(new AckObserver(said));
-        hello.onNext(
+                        .withDeadlineAfter(TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
+                        .attach(new AckObserver(result));
+        stream.onNext(
                 WorkerMessage.newBuilder()
                         .setHello(
                                 WorkerHello.newBuilder()
@@ -126,57 +131,60 @@ final class LogWriteProbe implements AutoCloseable {
                                         .setThreads(1))
                         .build());
         try {
-            return said.get(ANSWER_MILLIS, TimeUnit.MILLISECONDS);
+            return result.get(TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
         } catch (ExecutionException | TimeoutException e) {
             return "no answer";
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return "interrupted";
         } finally {
-            hello.onCompleted();
+            stream.onCompleted();
         }
     }
 
-    /** Hears whether the registration was acknowledged. */
-    private record AckObserver(CompletableFuture<String> said)
+    /** Completes with the outcome of a registration. */
+    private record AckObserver(CompletableFuture<String> result)
             implements StreamObserver<CoordinatorMessage> {
         @Override
         public void onNext(CoordinatorMessage message) {
-            said.complete(message.hasWelcome() ? "" : message.getRefused().getMessage());
+            result.complete(message.hasWelcome() ? "" : message.getRefused().getMessage());
         }
 
         @Override
         public void onError(Throwable failure) {
-            said.complete(String.valueOf(failure.getMessage()));
+            result.complete(String.valueOf(failure.getMessage()));
         }
 
         @Override
         public void onCompleted() {
-            said.complete("ended");
+            result.complete("ended");
         }
     }
 
-    /** The longest time without an acknowledgement of any, pauses of the writers included. */
+    /** The longest time without any acknowledgement, including the writers' own pauses. */
     synchronized double longestGapMillis() {
         return longestGapNanos / 1e6;
     }
 
-    /** How long each command took that was acknowledged, tries in vain included. */
+    /** The latency of each acknowledged command, including failed attempts. */
     synchronized List<Double> waitMillis() {
         return List.copyOf(waitMillis);
     }
 
-    /** How many were acknowledged. */
+    /** The number of acknowledged commands. */
     synchronized int acknowledged() {
         return acked.size();
     }
 
-    /** Tries in vain: the coordinator was away, or knew no leader for too long. */
-    synchronized int refused() {
-        return refused;
+    /**
+     * The number of attempts that failed because the coordinator was down or had no leader for too
+     * long.
+     */
+    synchronized int failedAttempts() {
+        return failedAttempts;
     }
 
-    /** Those among them that some coordinator does not know. */
+    /** The acknowledged commands that some coordinator does not have. */
     List<String> lost() {
         Set<String> lost = new TreeSet<>();
         for (String id : pool.ids()) {
@@ -187,20 +195,20 @@ final class LogWriteProbe implements AutoCloseable {
                             .map(worker -> worker.getHello().getWorkerId())
                             .collect(Collectors.toCollection(TreeSet::new));
             synchronized (this) {
-                acked.stream().filter(one -> !known.contains(one)).forEach(lost::add);
+                acked.stream().filter(workerId -> !known.contains(workerId)).forEach(lost::add);
             }
         }
         return new ArrayList<>(lost);
     }
 
-    /** Writes no more. */
-    void end() {
+    /** Stops writing. */
+    void stop() {
         close();
     }
 
     @Override
     public void close() {
-        over = true;
+        stopped = true;
         try {
             for (Thread writer : writers) {
                 writer.join();

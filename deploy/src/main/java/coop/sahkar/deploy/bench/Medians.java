@@ -3,16 +3,15 @@ package coop.sahkar.deploy.bench;
 import java.util.Arrays;
 import java.util.List;
 
-/** The middle of a few measurements. */
+/** Computes the median of a few measurements. */
 final class Medians {
     private Medians() {}
 
-    /** The median of what {@link #of(double...)} takes. */
     static double of(List<Double> values) {
         return of(values.stream().mapToDouble(Double::doubleValue).toArray());
     }
 
-    /** The median; the mean of the two in the middle when their number is even. */
+    /** Returns the median; for an even count, the mean of the two middle values. */
     static double of(double... values) {
         if (values.length == 0) {
             throw new IllegalArgumentException("no measurements");

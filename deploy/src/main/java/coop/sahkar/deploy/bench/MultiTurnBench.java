@@ -10,12 +10,12 @@ import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
-/** How soon the second turn of a chat begins, chat after chat. */
+/** Measures the time to first token of the second turn of chats. */
 public final class MultiTurnBench {
-    private static final int ANSWER_TOKENS = 8;
+    private static final int MAX_TOKENS = 8;
 
-    /** From messages of so many words, and of twice as many, a word's tokens are learnt. */
-    private static final int FEW_WORDS = 10;
+    /** Tokens per word are estimated from messages of this many words and of twice as many. */
+    private static final int CALIBRATION_WORDS = 10;
 
     private final InferenceClient client;
     private final String model;
@@ -23,28 +23,26 @@ public final class MultiTurnBench {
     /**
      * The second turn of one chat.
      *
-     * @param chat what was asked: the first message, its answer, and another message
-     * @param answer what was answered, and what it took
-     * @param firstTokenMillis from asking until the first token, as seen by the asker
+     * @param chat the first message, its reply and a second message
+     * @param completion the completion, with usage and timings
+     * @param firstTokenMillis the time to first token seen by the client
      */
-    public record Turn(List<ChatMessage> chat, Completion answer, double firstTokenMillis) {
+    public record Turn(List<ChatMessage> chat, Completion completion, double firstTokenMillis) {
         public Turn {
             chat = List.copyOf(chat);
         }
 
-        /** What was answered. */
         public String text() {
-            return answer.text();
+            return completion.text();
         }
 
-        /** Tokens of the chat. */
         public int promptTokens() {
-            return answer.usage().promptTokens();
+            return completion.usage().promptTokens();
         }
 
-        /** Those of them that were not computed, because the turn before rested. */
+        /** The prompt tokens served from the previous turn's cached prefix. */
         public int cachedTokens() {
-            return answer.usage().cachedTokens();
+            return completion.usage().cachedTokens();
         }
     }
 
@@ -54,49 +52,53 @@ public final class MultiTurnBench {
     }
 
     /**
-     * Has chats of two turns, each of which begins otherwise. The same are had by whoever runs the
+     * Runs two-turn chats with distinct prefixes. The chats are the same for any server with the
      * same model.
      *
-     * @param historyTokens tokens of the first message with its template, nearly
+     * @param historyTokens the approximate length of the first message, including the chat template
      */
     public List<Turn> run(int historyTokens, int chats) {
-        int few = tokens(FEW_WORDS);
-        int perWord = Math.max(1, (tokens(2 * FEW_WORDS) - few) / FEW_WORDS);
-        int words = Math.max(1, FEW_WORDS + (historyTokens - few) / perWord);
+        int baseTokens = countPromptTokens(CALIBRATION_WORDS);
+        int tokensPerWord =
+                Math.max(
+                        1,
+                        (countPromptTokens(2 * CALIBRATION_WORDS) - baseTokens)
+                                / CALIBRATION_WORDS);
+        int words = Math.max(1, CALIBRATION_WORDS + (historyTokens - baseTokens) / tokensPerWord);
         List<Turn> turns = new ArrayList<>();
         for (int chat = 0; chat < chats; chat++) {
             ChatMessage first = ChatMessage.user(history(words, chat));
-            String said = client.complete(request(List.of(first))).text();
+            String reply = client.complete(request(List.of(first))).text();
             turns.add(
                     turn(
                             List.of(
                                     first,
-                                    ChatMessage.assistant(said),
+                                    ChatMessage.assistant(reply),
                                     ChatMessage.user("And then?"))));
         }
         return turns;
     }
 
-    /** Asks for one turn, whatever was said before. */
+    /** Runs and times a single request. */
     public Turn turn(List<ChatMessage> chat) {
-        long began = System.nanoTime();
-        Completion done = client.complete(request(chat));
-        long nanos = System.nanoTime() - began - done.timings().decode().toNanos();
-        return new Turn(chat, done, nanos / 1e6);
+        long startNanos = System.nanoTime();
+        Completion completion = client.complete(request(chat));
+        long nanos = System.nanoTime() - startNanos - completion.timings().decode().toNanos();
+        return new Turn(chat, completion, nanos / 1e6);
     }
 
-    /** The median of the times to the first token. */
+    /** The median time to first token. */
     public static double medianMillis(List<Turn> turns) {
         return Medians.of(turns.stream().mapToDouble(Turn::firstTokenMillis).toArray());
     }
 
     private InferenceRequest request(List<ChatMessage> messages) {
         GenerationOptions greedy =
-                GenerationOptions.builder().temperature(0).maxTokens(ANSWER_TOKENS).build();
+                GenerationOptions.builder().temperature(0).maxTokens(MAX_TOKENS).build();
         return InferenceRequest.chat(model, messages).with(greedy);
     }
 
-    private int tokens(int words) {
+    private int countPromptTokens(int words) {
         ChatMessage message = ChatMessage.user(history(words, 0));
         return client.complete(request(List.of(message))).usage().promptTokens();
     }

@@ -36,9 +36,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** A pool whose every route is one worker that computes nothing. Thread-safe. */
+/** A stub pool in which every route is the same single fake worker. Thread-safe. */
 final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
-    /** The model's name. */
     static final String MODEL = "made-up";
 
     private static final String MODEL_ID = MODEL + "@" + "0123456789abcdef".repeat(4);
@@ -46,10 +45,10 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
     private static final int POSITIONS = 1 << 20;
 
     /**
-     * More than any plan has readers: a reader has its last word a moment before its place is given
-     * back, and the next one may come within that moment.
+     * Exceeds any plan's client count, because a client gets its last event just before its slot is
+     * released, and the next client may arrive in between.
      */
-    private static final int MOST_GENERATIONS = 1 << 20;
+    private static final int MAX_GENERATIONS = 1 << 20;
 
     private final Time time;
     private final String endpoint;
@@ -58,38 +57,40 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
     private final AtomicInteger repairs = new AtomicInteger();
     private final AtomicInteger routes = new AtomicInteger();
     private final LocalAccountLimiter allowances =
-            new LocalAccountLimiter(new EmptyLog(), OneHeadPool::millis, System::currentTimeMillis);
+            new LocalAccountLimiter(
+                    new EmptyLog(), OneHeadPool::monotonicMillis, System::currentTimeMillis);
     private final AccessControl gate =
             new AccessControl(
                     new ApiKeyAuthenticator(new EmptyLog(), ""),
                     allowances,
                     new AccountService(
                             new EmptyLog(), new SecureRandom(), System::currentTimeMillis),
-                    () -> Optional.of(allowances.used()));
+                    () -> Optional.of(allowances.usage()));
 
     /**
-     * @param endpoint where its worker listens, {@code host:port}
+     * Creates the pool.
+     *
+     * @param endpoint the worker's address, {@code host:port}
      */
     OneHeadPool(String endpoint, Time time) {
         this.time = time;
         this.endpoint = endpoint;
     }
 
-    /** How often a head was taken for lost, since it was silent on a busy machine. */
+    /** How often a head was considered lost because it was silent on a busy machine. */
     int repairCount() {
         return repairs.get();
     }
 
-    /** Routes in use. */
     int routesInUse() {
         return routes.get();
     }
 
-    private static long millis() {
+    private static long monotonicMillis() {
         return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
     }
 
-    /** Everybody may ask without a key, as in a new pool, and nothing can be changed. */
+    /** A read-only empty state: anonymous access is allowed, as in a new pool. */
     private static final class EmptyLog implements ReplicatedLog {
         @Override
         public PoolState state() {
@@ -112,7 +113,7 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
         }
 
         @Override
-        public boolean leads() {
+        public boolean isLeader() {
             return true;
         }
 
@@ -136,13 +137,13 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public AccessControl gate() {
+    public AccessControl accessControl() {
         return gate;
     }
 
     @Override
-    public RouteResult draw(RouteQuery wish) {
-        return route(new SessionId(1, sessions.incrementAndGet()), wish.epoch() + 1);
+    public RouteResult select(RouteQuery request) {
+        return route(new SessionId(1, sessions.incrementAndGet()), request.epoch() + 1);
     }
 
     private RouteResult route(SessionId session, int epoch) {
@@ -168,13 +169,13 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public RouteResult repair(RepairQuery wish) {
+    public RouteResult repair(RepairQuery request) {
         repairs.incrementAndGet();
-        return route(wish.current().session(), wish.epoch());
+        return route(request.current().session(), request.epoch());
     }
 
     @Override
-    public boolean gone(String workerId) {
+    public boolean isGone(String workerId) {
         return false;
     }
 
@@ -210,7 +211,7 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public boolean ready() {
+    public boolean isReady() {
         return true;
     }
 
@@ -221,7 +222,7 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
 
     @Override
     public int maxConcurrentGenerations() {
-        return MOST_GENERATIONS;
+        return MAX_GENERATIONS;
     }
 
     @Override
@@ -235,12 +236,12 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
     }
 
     @Override
-    public int defaultAnswerTokens() {
+    public int defaultMaxTokens() {
         return POSITIONS / 2;
     }
 
     @Override
-    public int restingSessionMillis() {
+    public int sessionCacheMillis() {
         return 0;
     }
 

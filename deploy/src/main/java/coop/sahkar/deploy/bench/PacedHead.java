@@ -26,49 +26,51 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * A head without a model: its tokens say which one of the answer they are and when they were sent,
- * so that a reader can tell whether it has all and how long each took. Whoever is asked for {@link
- * #FLOOD} sends as fast as it is taken; others keep a pace.
+ * A fake head without a model. Each token's text holds its index and send time, so a client can
+ * check completeness and measure latency. The prompt {@link #FLOOD} streams as fast as flow control
+ * allows; any other prompt streams at a fixed rate.
  */
 final class PacedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
-    /** The prompt of an answer without a pace and, nearly, without an end. */
+    /** The prompt for an unthrottled, nearly endless response. */
     static final String FLOOD = "flood";
 
-    /** The prompt of an answer that keeps the pace. */
+    /** The prompt for a fixed-rate response. */
     static final String PACED = "paced";
 
-    /** What stands behind the number and the time in each token of a flood. */
-    private static final String FILLING = "x".repeat(200);
+    /** Follows the index and the timestamp in each token of a flood. */
+    private static final String PADDING = "x".repeat(200);
 
-    /** More than any buffer takes. */
-    private static final int MOST_FLOOD_TOKENS = 1 << 17;
+    /** More than any buffer can hold. */
+    private static final int MAX_FLOOD_TOKENS = 1 << 17;
 
     private static final int PROMPT_TOKENS = 8;
-    private static final int PACERS = 2;
+    private static final int PACER_THREADS = 2;
 
-    /** One call for a flood. */
+    /** The progress of one flood call. */
     static final class Flood {
         private final AtomicInteger sent = new AtomicInteger();
 
-        /** Bytes of text that it has got rid of. */
+        /** Bytes of text handed to the transport. */
         long sentBytes() {
-            return (long) sent.get() * FILLING.length();
+            return (long) sent.get() * PADDING.length();
         }
     }
 
     private final Server server;
     private final ScheduledExecutorService pacers =
             Executors.newScheduledThreadPool(
-                    PACERS, Thread.ofPlatform().daemon().name("paced-head-", 0).factory());
+                    PACER_THREADS, Thread.ofPlatform().daemon().name("paced-head-", 0).factory());
     private final Queue<Flood> floods = new ConcurrentLinkedQueue<>();
-    private final AtomicInteger open = new AtomicInteger();
-    private final long pauseNanos;
+    private final AtomicInteger openCalls = new AtomicInteger();
+    private final long intervalNanos;
 
     /**
-     * @param perSecond tokens of each paced answer in a second
+     * Starts the server.
+     *
+     * @param tokensPerSecond the token rate of each paced response
      */
-    PacedHead(int perSecond) throws IOException {
-        this.pauseNanos = TimeUnit.SECONDS.toNanos(1) / perSecond;
+    PacedHead(int tokensPerSecond) throws IOException {
+        this.intervalNanos = TimeUnit.SECONDS.toNanos(1) / tokensPerSecond;
         this.server =
                 NettyServerBuilder.forAddress(
                                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
@@ -82,29 +84,28 @@ final class PacedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
         return "127.0.0.1:" + server.getPort();
     }
 
-    /** Calls under way. */
-    int open() {
-        return open.get();
+    int openCalls() {
+        return openCalls.get();
     }
 
-    /** Those that were asked for. */
+    /** All flood calls so far. */
     Queue<Flood> floods() {
         return floods;
     }
 
     @Override
-    public void probe(HeadProbe probe, StreamObserver<HeadProbeAnswer> answer) {
-        answer.onNext(HeadProbeAnswer.getDefaultInstance());
-        answer.onCompleted();
+    public void probe(HeadProbe probe, StreamObserver<HeadProbeAnswer> response) {
+        response.onNext(HeadProbeAnswer.getDefaultInstance());
+        response.onCompleted();
     }
 
     @Override
     public void run(RunRequest request, StreamObserver<GenerationEvent> observer) {
         var out = (ServerCallStreamObserver<GenerationEvent>) observer;
-        open.incrementAndGet();
-        String asked = request.getRequest().getChat().getMessages(0).getContent();
+        openCalls.incrementAndGet();
+        String prompt = request.getRequest().getChat().getMessages(0).getContent();
         int committed = request.getCommittedCount();
-        if (asked.equals(FLOOD)) {
+        if (prompt.equals(FLOOD)) {
             flood(out, committed);
         } else {
             new PacedStream(out, committed, request.getRequest().getMaxTokens()).begin();
@@ -115,27 +116,27 @@ final class PacedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
         Flood flood = new Flood();
         flood.sent.set(committed);
         floods.add(flood);
-        out.setOnCancelHandler(open::decrementAndGet);
+        out.setOnCancelHandler(openCalls::decrementAndGet);
         out.setOnReadyHandler(() -> {
-            while (out.isReady() && flood.sent.get() < MOST_FLOOD_TOKENS) {
-                out.onNext(token(flood.sent.getAndIncrement(), FILLING));
+            while (out.isReady() && flood.sent.get() < MAX_FLOOD_TOKENS) {
+                out.onNext(token(flood.sent.getAndIncrement(), PADDING));
             }
         });
         out.onNext(started(out));
     }
 
-    /** One paced answer: after its first token, one by one on a pacer's thread. */
+    /** One fixed-rate response. Tokens after the first are sent from a pacer thread. */
     private final class PacedStream {
         private final ServerCallStreamObserver<GenerationEvent> out;
-        private final int most;
-        private final Future<?> over = new FutureTask<>(() -> {}, null);
-        private Future<?> pacing = over;
+        private final int maxTokens;
+        private final Future<?> notScheduled = new FutureTask<>(() -> {}, null);
+        private Future<?> pacing = notScheduled;
         private int sent;
 
-        PacedStream(ServerCallStreamObserver<GenerationEvent> out, int committed, int most) {
+        PacedStream(ServerCallStreamObserver<GenerationEvent> out, int committed, int maxTokens) {
             this.out = out;
             this.sent = committed;
-            this.most = most;
+            this.maxTokens = maxTokens;
         }
 
         synchronized void begin() {
@@ -144,17 +145,18 @@ final class PacedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
             if (sent == 0) {
                 out.onNext(token(sent++, ""));
             }
-            // The first tokens of many answers come together; their next ones are spread.
-            long first = Math.floorMod(System.nanoTime() * 31, pauseNanos);
+            // Many responses start at the same time; spread out their later tokens.
+            long initialDelay = Math.floorMod(System.nanoTime() * 31, intervalNanos);
             pacing =
-                    pacers.scheduleAtFixedRate(this::next, first, pauseNanos, TimeUnit.NANOSECONDS);
+                    pacers.scheduleAtFixedRate(
+                            this::sendNext, initialDelay, intervalNanos, TimeUnit.NANOSECONDS);
         }
 
-        private synchronized void next() {
+        private synchronized void sendNext() {
             if (!out.isReady() || pacing.isCancelled()) {
                 return;
             }
-            if (sent < most) {
+            if (sent < maxTokens) {
                 out.onNext(token(sent++, ""));
                 return;
             }
@@ -165,7 +167,7 @@ final class PacedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
 
         private synchronized void end() {
             if (pacing.cancel(false)) {
-                open.decrementAndGet();
+                openCalls.decrementAndGet();
             }
         }
     }
@@ -177,13 +179,13 @@ final class PacedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
                 .build();
     }
 
-    private static GenerationEvent token(int index, String filling) {
+    private static GenerationEvent token(int index, String padding) {
         return GenerationEvent.newBuilder()
                 .setDelta(
                         Delta.newBuilder()
                                 .setPosition(PROMPT_TOKENS + index)
                                 .addTokens(index)
-                                .setText(index + ":" + System.nanoTime() + " " + filling))
+                                .setText(index + ":" + System.nanoTime() + " " + padding))
                 .build();
     }
 

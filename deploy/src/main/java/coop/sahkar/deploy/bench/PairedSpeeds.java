@@ -7,16 +7,16 @@ import java.util.Map;
 import java.util.stream.IntStream;
 
 /**
- * Two speeds measured in turns, pair by pair. A machine that is shared with others goes slower for
- * a while now and then; the two of a pair meet the same, so their ratio says more than that of the
+ * Two speeds measured alternately, in pairs. A shared machine slows down from time to time; both
+ * halves of a pair are affected alike, so the per-pair ratio is more reliable than the ratio of the
  * medians.
  *
- * @param base what the other one is compared with, in tokens per second
- * @param other as many
+ * @param base the baseline speeds, in tokens per second
+ * @param other the compared speeds, one per baseline
  */
 public record PairedSpeeds(List<Double> base, List<Double> other) {
-    private static final double LOWER = 0.25;
-    private static final double UPPER = 0.75;
+    private static final double FIRST_QUARTILE = 0.25;
+    private static final double THIRD_QUARTILE = 0.75;
 
     public PairedSpeeds {
         base = List.copyOf(base);
@@ -27,64 +27,68 @@ public record PairedSpeeds(List<Double> base, List<Double> other) {
         }
     }
 
-    /** The median of the ones. */
     double baseMedian() {
         return Medians.of(base);
     }
 
-    /** The median of the others. */
     double otherMedian() {
         return Medians.of(other);
     }
 
-    /** The median of the ratios of the pairs, other to base. */
+    /** The median of the per-pair ratios {@code other / base}. */
     double ratio() {
         return quantile(0.5);
     }
 
-    /** The ratio that a share of the pairs has at most; between two pairs, in proportion. */
-    double quantile(double share) {
+    /** A quantile of the per-pair ratios, linearly interpolated. */
+    double quantile(double fraction) {
         double[] sorted =
                 IntStream.range(0, base.size())
                         .mapToDouble(i -> other.get(i) / base.get(i))
                         .sorted()
                         .toArray();
-        double place = share * (sorted.length - 1);
-        int below = (int) place;
+        double rank = fraction * (sorted.length - 1);
+        int below = (int) rank;
         int above = Math.min(below + 1, sorted.length - 1);
-        return sorted[below] + (place - below) * (sorted[above] - sorted[below]);
+        return sorted[below] + (rank - below) * (sorted[above] - sorted[below]);
     }
 
-    /** A row's cells: what was measured, the medians, the ratio, its quartiles, how many pairs. */
-    public Object[] cells(String what) {
+    /**
+     * The cells of a table row: label, both medians, the ratio, its quartiles and the number of
+     * pairs.
+     */
+    public Object[] cells(String label) {
         return new Object[] {
-            what,
-            speed(baseMedian()),
-            speed(otherMedian()),
-            share(ratio()),
-            "%s to %s".formatted(share(quantile(LOWER)), share(quantile(UPPER))),
+            label,
+            formatSpeed(baseMedian()),
+            formatSpeed(otherMedian()),
+            formatRatio(ratio()),
+            "%s to %s"
+                    .formatted(
+                            formatRatio(quantile(FIRST_QUARTILE)),
+                            formatRatio(quantile(THIRD_QUARTILE))),
             base.size()
         };
     }
 
-    /** For programs. */
+    /** The fields for JSON output. */
     Map<String, Object> values() {
         Map<String, Object> values = new LinkedHashMap<>();
         values.put("base", baseMedian());
         values.put("other", otherMedian());
         values.put("ratio", ratio());
-        values.put("ratio_quartile_1", quantile(LOWER));
-        values.put("ratio_quartile_3", quantile(UPPER));
+        values.put("ratio_quartile_1", quantile(FIRST_QUARTILE));
+        values.put("ratio_quartile_3", quantile(THIRD_QUARTILE));
         values.put("base_all", base);
         values.put("other_all", other);
         return values;
     }
 
-    private static String speed(double value) {
+    private static String formatSpeed(double value) {
         return String.format(Locale.ROOT, "%.1f", value);
     }
 
-    private static String share(double value) {
+    private static String formatRatio(double value) {
         return String.format(Locale.ROOT, "%.2f", value);
     }
 }

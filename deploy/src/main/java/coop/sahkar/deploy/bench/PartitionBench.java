@@ -30,102 +30,112 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Breaks the network between coordinators in every way of {@link PartitionKind} in turn, while
- * clients of all of them read and write the same registers, and judges what they heard.
+ * Partitions the network between coordinators in each {@link PartitionKind} in turn, while clients
+ * of all coordinators read and write the same registers, and checks the history for
+ * linearizability.
  */
 public final class PartitionBench {
-    private static final int CALL_SECONDS = 10;
+    private static final int CALL_TIMEOUT_SECONDS = 10;
     private static final int SETTLE_SECONDS = 90;
     private static final int POLL_MILLIS = 20;
-    private static final int LEAST_CUT_MILLIS = 2_000;
-    private static final int MOST_CUT_MILLIS = 4_000;
+    private static final int MIN_PARTITION_MILLIS = 2_000;
+    private static final int MAX_PARTITION_MILLIS = 4_000;
 
-    /** A cut ends after so long also if nothing was acknowledged meanwhile. */
-    private static final int LONGEST_CUT_MILLIS = 20_000;
+    /** A partition ends after this time even if no write was acknowledged during it. */
+    private static final int PARTITION_TIMEOUT_MILLIS = 20_000;
 
-    /** Runs in one pool, which must not take each other's values for their own. */
-    private static final int MOST_RUNS = 1_000;
+    /** The range of run ids, which keep the values of different runs in one pool apart. */
+    private static final int MAX_RUNS = 1_000;
 
-    private static final int MOST_PAUSE_MILLIS = 60;
+    private static final int MAX_PAUSE_MILLIS = 60;
 
     private final ClusterPool pool;
-    private final NamespaceNetwork internet;
+    private final NamespaceNetwork network;
     private final int clients;
-    private final ReadMode reads;
+    private final ReadMode readMode;
     private final Random random;
     private final Consumer<String> step;
     private final Registers registers;
     private final HistoryRecorder histories = new HistoryRecorder();
-    private final Map<PartitionKind, List<Double>> untilWritten =
+    private final Map<PartitionKind, List<Double>> firstWriteMillis =
             new EnumMap<>(PartitionKind.class);
-    private final Map<String, AccountsBlockingStub> operators = new ConcurrentHashMap<>();
+    private final Map<String, AccountsBlockingStub> operatorStubs = new ConcurrentHashMap<>();
     private final AtomicReference<@Nullable RuntimeException> failure = new AtomicReference<>();
-    private volatile boolean over;
+    private volatile boolean stopped;
 
     /** How settings are read. */
     public enum ReadMode {
-        /** So that everything acknowledged before is in them. */
+        /** Linearizable reads, which include every earlier acknowledged write. */
         LATEST,
-        /** As the coordinator knows them itself, which may be the past: the check must find it. */
+        /** Local reads, which may be stale; the checker must detect this. */
         LOCAL
     }
 
     /**
-     * @param pool its coordinators have machines of their own
-     * @param internet these machines
-     * @param clients at once, of the coordinators in turn
-     * @param step is told what is done next
+     * Creates the benchmark.
+     *
+     * @param pool a pool whose coordinators have their own network namespaces
+     * @param network the network of those namespaces
+     * @param clients the number of concurrent clients, assigned to the coordinators round-robin
+     * @param step receives progress messages
      */
     public PartitionBench(
             ClusterPool pool,
-            NamespaceNetwork internet,
+            NamespaceNetwork network,
             int clients,
-            ReadMode reads,
+            ReadMode readMode,
             Random random,
             Consumer<String> step) {
         this.pool = pool;
-        this.internet = internet;
+        this.network = network;
         this.clients = clients;
-        this.reads = reads;
+        this.readMode = readMode;
         this.random = random;
         this.step = step;
-        this.registers = new Registers(random.nextInt(MOST_RUNS));
+        this.registers = new Registers(random.nextInt(MAX_RUNS));
     }
 
     /**
-     * Runs a campaign; some seconds for each cut.
+     * Runs the benchmark; each partition takes a few seconds.
      *
-     * @param cuts how many
-     * @param most time after which there are no more
+     * @param partitions the number of partitions
+     * @param timeLimit the time after which no further partition starts
      */
-    public PartitionReport run(int cuts, Duration most) throws IOException, InterruptedException {
+    public PartitionReport run(int partitions, Duration timeLimit)
+            throws IOException, InterruptedException {
         setUp();
         List<Thread> threads = new ArrayList<>();
         for (int i = 0; i < clients; i++) {
             String coordinator = pool.ids().get(i % pool.ids().size());
             RegisterClient client = client("%s-%d".formatted(coordinator, i), coordinator, i);
             Random pauses = new Random(random.nextLong());
-            threads.add(Thread.ofVirtual().start(() -> callOnAndOn(client, pauses)));
+            threads.add(Thread.ofVirtual().start(() -> runClient(client, pauses)));
         }
         try {
             List<PartitionKind> kinds = List.of(PartitionKind.values());
-            long begun = System.nanoTime();
-            for (int i = 0; i < cuts && System.nanoTime() - begun < most.toNanos(); i++) {
-                PartitionKind cut = kinds.get(i % kinds.size());
-                step.accept("%s, %d of %d".formatted(cut.words(), i + 1, cuts));
-                strike(cut);
+            long startNanos = System.nanoTime();
+            for (int i = 0;
+                    i < partitions && System.nanoTime() - startNanos < timeLimit.toNanos();
+                    i++) {
+                PartitionKind partition = kinds.get(i % kinds.size());
+                step.accept("%s, %d of %d".formatted(partition.description(), i + 1, partitions));
+                runPartition(partition);
             }
         } finally {
-            over = true;
-            internet.heal();
+            stopped = true;
+            network.heal();
             for (Thread thread : threads) {
                 thread.join();
             }
         }
-        checkClients();
+        rethrowClientFailure();
         step.accept("looking for an order in which everything may have happened");
         return new PartitionReport(
-                pool.ids().size(), clients, untilWritten, histories.calls(), histories.judge());
+                pool.ids().size(),
+                clients,
+                firstWriteMillis,
+                histories.calls(),
+                histories.checkLinearizability());
     }
 
     private RegisterClient client(String name, String coordinator, int number) {
@@ -136,16 +146,16 @@ public final class PartitionBench {
                 registers,
                 histories,
                 () -> accounts(coordinator),
-                reads == ReadMode.LATEST ? latest : local,
+                readMode == ReadMode.LATEST ? latest : local,
                 number / pool.ids().size() % 2 == 1,
                 new Random(random.nextLong() + number));
     }
 
-    private void callOnAndOn(RegisterClient client, Random pauses) {
+    private void runClient(RegisterClient client, Random pauses) {
         try {
-            while (!over) {
-                client.call();
-                TimeUnit.MILLISECONDS.sleep(pauses.nextInt(MOST_PAUSE_MILLIS));
+            while (!stopped) {
+                client.callRandom();
+                TimeUnit.MILLISECONDS.sleep(pauses.nextInt(MAX_PAUSE_MILLIS));
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -154,7 +164,9 @@ public final class PartitionBench {
         }
     }
 
-    /** All registers there, and the pool at the level that knows conditions. */
+    /**
+     * Creates all registers and waits until the pool's feature level supports conditional writes.
+     */
     private void setUp() throws InterruptedException {
         String first = pool.ids().getFirst();
         for (String register : registers.settings()) {
@@ -166,20 +178,20 @@ public final class PartitionBench {
             var _ =
                     accounts(first)
                             .setPolicy(SetPolicyRequest.newBuilder().addSettings(setting).build());
-            await("the pool to take conditions", () -> takesConditions(first, setting));
+            await("the pool to take conditions", () -> supportsConditionalWrites(first, setting));
         }
-        Map<String, String> now = settings(first);
-        registers.settings().forEach(r -> histories.begin(r, now.getOrDefault(r, "")));
+        Map<String, String> initial = settings(first);
+        registers.settings().forEach(r -> histories.addRegister(r, initial.getOrDefault(r, "")));
         for (String account : registers.accounts()) {
             var key =
                     accounts(first)
                             .createKey(CreateKeyRequest.newBuilder().setAccount(account).build())
                             .getKey();
-            histories.begin(Registers.tierOf(account), key.getTier());
+            histories.addRegister(Registers.tierRegister(account), key.getTier());
         }
     }
 
-    private boolean takesConditions(String coordinator, PolicySetting setting) {
+    private boolean supportsConditionalWrites(String coordinator, PolicySetting setting) {
         try {
             var _ =
                     accounts(coordinator)
@@ -197,71 +209,73 @@ public final class PartitionBench {
         }
     }
 
-    private void strike(PartitionKind cut) throws IOException, InterruptedException {
+    private void runPartition(PartitionKind partition) throws IOException, InterruptedException {
         String leader = awaitAgreement();
-        int millis = LEAST_CUT_MILLIS + random.nextInt(MOST_CUT_MILLIS - LEAST_CUT_MILLIS);
-        cut.fall(internet, pool.ids(), leader, random);
-        long struck = System.nanoTime();
+        int millis =
+                MIN_PARTITION_MILLIS + random.nextInt(MAX_PARTITION_MILLIS - MIN_PARTITION_MILLIS);
+        partition.apply(network, pool.ids(), leader, random);
+        long startNanos = System.nanoTime();
         boolean written = false;
-        while (!ended(struck, written ? millis : LONGEST_CUT_MILLIS)) {
-            if (!written && histories.wroteSince(struck)) {
+        while (!hasElapsed(startNanos, written ? millis : PARTITION_TIMEOUT_MILLIS)) {
+            if (!written && histories.wroteSince(startNanos)) {
                 written = true;
-                untilWritten
-                        .computeIfAbsent(cut, _ -> new ArrayList<>())
-                        .add((System.nanoTime() - struck) / 1e6);
+                firstWriteMillis
+                        .computeIfAbsent(partition, _ -> new ArrayList<>())
+                        .add((System.nanoTime() - startNanos) / 1e6);
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
         if (!written) {
-            untilWritten
-                    .computeIfAbsent(cut, _ -> new ArrayList<>())
-                    .add((double) LONGEST_CUT_MILLIS);
+            firstWriteMillis
+                    .computeIfAbsent(partition, _ -> new ArrayList<>())
+                    .add((double) PARTITION_TIMEOUT_MILLIS);
         }
-        internet.heal();
+        network.heal();
         pool.reconnect();
         long healed = System.nanoTime();
         await("writes after a cut", () -> histories.wroteSince(healed));
     }
 
-    private static boolean ended(long sinceNanos, int millis) {
+    private static boolean hasElapsed(long sinceNanos, int millis) {
         return System.nanoTime() - sinceNanos >= TimeUnit.MILLISECONDS.toNanos(millis);
     }
 
-    /** Waits until all coordinators know the same leader; who it is. */
+    /** Waits until all coordinators report the same leader, and returns it. */
     private String awaitAgreement() throws InterruptedException {
         String[] leader = {""};
         await(
                 "the coordinators to agree on a leader",
                 () -> {
-                    leader[0] = agreed();
+                    leader[0] = agreedLeader();
                     return !leader[0].isEmpty();
                 });
         return leader[0];
     }
 
-    /** Who leads, as all coordinators say; empty if they don't say the same. */
-    private String agreed() {
-        Set<String> said = new TreeSet<>();
+    /** The leader that all coordinators report; empty if they disagree. */
+    private String agreedLeader() {
+        Set<String> leaders = new TreeSet<>();
         for (String id : pool.ids()) {
             Optional<GroupReply> group = pool.group(id);
-            said.add(group.map(GroupReply::getLeaderId).orElse(""));
+            leaders.add(group.map(GroupReply::getLeaderId).orElse(""));
         }
-        return said.size() == 1 ? said.iterator().next() : "";
+        return leaders.size() == 1 ? leaders.iterator().next() : "";
     }
 
-    private void await(String what, BooleanSupplier done) throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(SETTLE_SECONDS);
-        while (!done.getAsBoolean()) {
-            checkClients();
-            if (System.nanoTime() > end) {
+    private void await(String description, BooleanSupplier condition) throws InterruptedException {
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(SETTLE_SECONDS);
+        while (!condition.getAsBoolean()) {
+            rethrowClientFailure();
+            if (System.nanoTime() > deadline) {
                 throw new BenchException(
-                        "Waiting for %s took more than %d s.".formatted(what, SETTLE_SECONDS));
+                        "Waiting for %s took more than %d s."
+                                .formatted(description, SETTLE_SECONDS));
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
     }
 
-    private void checkClients() {
+    private void rethrowClientFailure() {
         RuntimeException first = failure.get();
         if (first != null) {
             throw first;
@@ -278,8 +292,8 @@ public final class PartitionBench {
     }
 
     private AccountsBlockingStub accounts(String coordinator) {
-        return operators
+        return operatorStubs
                 .computeIfAbsent(coordinator, pool::accounts)
-                .withDeadlineAfter(CALL_SECONDS, TimeUnit.SECONDS);
+                .withDeadlineAfter(CALL_TIMEOUT_SECONDS, TimeUnit.SECONDS);
     }
 }

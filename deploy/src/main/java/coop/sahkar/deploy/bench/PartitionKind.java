@@ -5,61 +5,71 @@ import java.io.IOException;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** How the network between coordinators breaks. */
+/**
+ * The ways in which the network between coordinators is partitioned. The constant names appear in
+ * JSON output.
+ */
 public enum PartitionKind {
-    /** It and the others do not reach each other; clients reach all. */
+    /** The leader and the other coordinators cannot reach each other; clients reach all of them. */
     LEADER_ALONE("the leader alone"),
-    /** Its cable is pulled: the majority goes on without it, and no client reaches it. */
+    /**
+     * The leader is fully disconnected: the majority continues without it, and no client reaches
+     * it.
+     */
     LEADER_GONE("a majority without the leader"),
-    /** What it sends to the others is lost; what they send arrives. */
+    /** The leader's traffic to the other coordinators is dropped; theirs arrives. */
     LEADER_UNHEARD("the leader unheard, one way"),
-    /** What the others send to it is lost; what it sends arrives. */
+    /** The other coordinators' traffic to the leader is dropped; its own arrives. */
     LEADER_DEAF("the leader deaf, one way"),
-    /** Another coordinator and the rest do not reach each other; clients reach all. */
+    /**
+     * One follower and the other coordinators cannot reach each other; clients reach all of them.
+     */
     FOLLOWER_ALONE("another coordinator alone"),
-    /** The leader and one more do not reach each other; the others reach both. */
+    /** The leader and one follower cannot reach each other; the others reach both. */
     TWO_APART("the leader and one more apart");
 
-    private final String words;
+    private final String description;
 
-    PartitionKind(String words) {
-        this.words = words;
+    PartitionKind(String description) {
+        this.description = description;
     }
 
-    /** For people. */
-    public String words() {
-        return words;
+    public String description() {
+        return description;
     }
 
-    /** Breaks the network so. */
-    void fall(NamespaceNetwork internet, List<String> ids, String leader, RandomGenerator random)
+    /** Applies this partition to the network. */
+    void apply(NamespaceNetwork network, List<String> ids, String leader, RandomGenerator random)
             throws IOException {
         List<String> others = ids.stream().filter(id -> !id.equals(leader)).toList();
-        String one = others.get(random.nextInt(others.size()));
+        String follower = others.get(random.nextInt(others.size()));
         switch (this) {
-            case LEADER_ALONE -> apart(internet, leader, others);
-            case LEADER_GONE -> internet.pull(leader);
+            case LEADER_ALONE -> separate(network, leader, others);
+            case LEADER_GONE -> network.unplug(leader);
             case LEADER_UNHEARD -> {
                 for (String other : others) {
-                    internet.drop(leader, other);
+                    network.drop(leader, other);
                 }
             }
             case LEADER_DEAF -> {
                 for (String other : others) {
-                    internet.drop(other, leader);
+                    network.drop(other, leader);
                 }
             }
             case FOLLOWER_ALONE ->
-                    apart(internet, one, ids.stream().filter(id -> !id.equals(one)).toList());
-            case TWO_APART -> apart(internet, leader, List.of(one));
+                    separate(
+                            network,
+                            follower,
+                            ids.stream().filter(id -> !id.equals(follower)).toList());
+            case TWO_APART -> separate(network, leader, List.of(follower));
         }
     }
 
-    private static void apart(NamespaceNetwork internet, String id, List<String> others)
+    private static void separate(NamespaceNetwork network, String id, List<String> others)
             throws IOException {
         for (String other : others) {
-            internet.drop(id, other);
-            internet.drop(other, id);
+            network.drop(id, other);
+            network.drop(other, id);
         }
     }
 }

@@ -8,33 +8,35 @@ import java.util.Locale;
 import java.util.Map;
 
 /**
- * What clients saw of replicated registers while the network between coordinators broke.
+ * The clients' results on replicated registers while the coordinators were partitioned.
  *
- * @param coordinators how many there were
- * @param clients that read and wrote at once
- * @param cuts of each kind, the milliseconds until a write was acknowledged that was sent after it
- * @param calls what became of the calls
- * @param judgement whether one copy of each register could have said it
+ * @param coordinators the number of coordinators
+ * @param clients the number of concurrent clients
+ * @param partitions per partition kind, the milliseconds until the first write sent after its start
+ *     was acknowledged
+ * @param calls the call counts
+ * @param checkResult the result of the linearizability check
  */
 public record PartitionReport(
         int coordinators,
         int clients,
-        Map<PartitionKind, List<Double>> cuts,
+        Map<PartitionKind, List<Double>> partitions,
         Calls calls,
-        CheckResult judgement) {
+        CheckResult checkResult) {
 
     /**
-     * Calls of clients.
+     * The clients' call counts.
      *
-     * @param made all of them
-     * @param acknowledged answered
-     * @param unknown without an answer: they may have taken effect
-     * @param refused had no effect
-     * @param registers that were read and written
-     * @param operations on these; a call may be several, as when all settings are read
+     * @param total all calls
+     * @param acknowledged the successful calls
+     * @param unknown the calls without a response, which may have taken effect
+     * @param refused the calls that had no effect
+     * @param registers the number of registers
+     * @param operations the operations on them; one call may be several, as when all settings are
+     *     read
      */
     public record Calls(
-            long made,
+            long total,
             long acknowledged,
             long unknown,
             long refused,
@@ -42,30 +44,30 @@ public record PartitionReport(
             long operations) {}
 
     /**
-     * What the check found.
+     * The result of the linearizability check.
      *
-     * @param faults of each register that was not linearizable, the smallest part that shows it
-     * @param undecided registers for which the search was given up
+     * @param violations a minimal counterexample for each register that is not linearizable
+     * @param undecided the number of registers whose search hit the step limit
      */
-    public record CheckResult(List<String> faults, int undecided) {
+    public record CheckResult(List<String> violations, int undecided) {
         /** Whether every register was linearizable. */
         public boolean linearizable() {
-            return faults.isEmpty() && undecided == 0;
+            return violations.isEmpty() && undecided == 0;
         }
     }
 
-    /** For people. */
+    /** Formats the report for the terminal. */
     public String table() {
         Table table = new Table("CUT", "TIMES", "MS UNTIL A WRITE: SHORTEST", "MEDIAN", "LONGEST");
-        cuts.forEach((cut, millis) -> {
+        partitions.forEach((partition, millis) -> {
             List<Double> sorted = millis.stream().sorted().toList();
             if (!sorted.isEmpty()) {
                 table.row(
-                        cut.words(),
+                        partition.description(),
                         sorted.size(),
-                        shown(sorted.getFirst()),
-                        shown(sorted.get(sorted.size() / 2)),
-                        shown(sorted.getLast()));
+                        formatMillis(sorted.getFirst()),
+                        formatMillis(sorted.get(sorted.size() / 2)),
+                        formatMillis(sorted.getLast()));
             }
         });
         return ("%d coordinators, %d clients%n"
@@ -74,7 +76,7 @@ public record PartitionReport(
                 .formatted(
                         coordinators,
                         clients,
-                        calls.made(),
+                        calls.total(),
                         calls.acknowledged(),
                         calls.unknown(),
                         calls.refused(),
@@ -85,39 +87,39 @@ public record PartitionReport(
     }
 
     private String verdict() {
-        if (!judgement.faults().isEmpty()) {
-            return "NOT LINEARIZABLE\n" + String.join("\n", judgement.faults());
+        if (!checkResult.violations().isEmpty()) {
+            return "NOT LINEARIZABLE\n" + String.join("\n", checkResult.violations());
         }
-        return judgement.undecided() == 0
+        return checkResult.undecided() == 0
                 ? "linearizable"
-                : "undecided for %d".formatted(judgement.undecided());
+                : "undecided for %d".formatted(checkResult.undecided());
     }
 
-    /** For programs. */
+    /** The fields for JSON output. */
     public Map<String, Object> values() {
         Map<String, Object> values = new LinkedHashMap<>();
         values.put("coordinators", coordinators);
         values.put("clients", clients);
-        cuts.forEach((cut, millis) -> {
-            String name = cut.name().toLowerCase(Locale.ROOT);
+        partitions.forEach((partition, millis) -> {
+            String name = partition.name().toLowerCase(Locale.ROOT);
             values.put("cuts_" + name, millis.size());
             values.put(
                     "longest_until_write_millis_" + name,
                     millis.isEmpty() ? 0 : Collections.max(millis));
         });
-        values.put("calls", calls.made());
+        values.put("calls", calls.total());
         values.put("acknowledged", calls.acknowledged());
         values.put("unknown", calls.unknown());
         values.put("refused", calls.refused());
         values.put("registers", calls.registers());
         values.put("operations", calls.operations());
-        values.put("linearizable", judgement.linearizable());
-        values.put("undecided", judgement.undecided());
-        values.put("faults", judgement.faults());
+        values.put("linearizable", checkResult.linearizable());
+        values.put("undecided", checkResult.undecided());
+        values.put("faults", checkResult.violations());
         return values;
     }
 
-    private static String shown(double millis) {
+    private static String formatMillis(double millis) {
         return String.format(Locale.ROOT, "%.0f", millis);
     }
 }

@@ -11,81 +11,83 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One greedy answer of the parts of a model: whose turn it is, and what is handed over. A step is a
- * chunk of the prompt, or a token; everything but the turn belongs to whose it is.
+ * The shared state of one greedy run of the in-process pipeline. A step is a prompt chunk or one
+ * token. The stages take turns, and the stage whose turn it is owns the data that they pass on.
  */
 final class PipelineRun {
-    private final int parts;
+    private final int stageCount;
     private final int promptTokens;
     private final int chunks;
     private final int firstStep;
-    private final int[] text;
+    private final int[] sequence;
     private float[] hidden = new float[0];
     private long firstNanos;
     private long lastNanos;
     private final AtomicInteger turn;
-    private final CountDownLatch players;
+    private final CountDownLatch runningStages;
     private volatile @Nullable Throwable failure;
 
-    private PipelineRun(int parts, int[] text, int promptTokens, int chunks, int firstStep) {
-        this.parts = parts;
-        this.text = text;
+    private PipelineRun(
+            int stageCount, int[] sequence, int promptTokens, int chunks, int firstStep) {
+        this.stageCount = stageCount;
+        this.sequence = sequence;
         this.promptTokens = promptTokens;
         this.chunks = chunks;
         this.firstStep = firstStep;
-        turn = new AtomicInteger(firstStep * parts);
-        players = new CountDownLatch(parts);
+        turn = new AtomicInteger(firstStep * stageCount);
+        runningStages = new CountDownLatch(stageCount);
     }
 
-    /** Computes a prompt, and its answer's first token. */
-    static PipelineRun prefill(int parts, int[] prompt) {
-        int[] text = Arrays.copyOf(prompt, prompt.length + 1);
-        return new PipelineRun(parts, text, prompt.length, chunks(prompt.length), 0);
+    /** A run that prefills a prompt and samples the first output token. */
+    static PipelineRun prefill(int stageCount, int[] prompt) {
+        int[] sequence = Arrays.copyOf(prompt, prompt.length + 1);
+        return new PipelineRun(stageCount, sequence, prompt.length, chunks(prompt.length), 0);
     }
 
-    /** Makes the rest of an answer, of so many tokens with its first, which is there already. */
+    /**
+     * A run that decodes the rest of the output; {@code tokens} includes the first one from
+     * prefill.
+     */
     PipelineRun decode(int tokens) {
-        int[] longer = Arrays.copyOf(text, promptTokens + tokens);
-        return new PipelineRun(parts, longer, promptTokens, chunks, chunks);
+        int[] extended = Arrays.copyOf(sequence, promptTokens + tokens);
+        return new PipelineRun(stageCount, extended, promptTokens, chunks, chunks);
     }
 
     private static int chunks(int tokens) {
-        return Math.ceilDiv(tokens, BaselineModel.CHUNK);
+        return Math.ceilDiv(tokens, BaselineModel.BATCH_ROWS);
     }
 
-    /** With which it begins. */
     int firstStep() {
         return firstStep;
     }
 
     /** The position of a step's first row. */
-    int first(int step) {
-        return step < chunks ? step * BaselineModel.CHUNK : promptTokens + step - chunks;
+    int firstPosition(int step) {
+        return step < chunks ? step * BaselineModel.BATCH_ROWS : promptTokens + step - chunks;
     }
 
-    private int end(int step) {
-        int first = first(step);
-        return step < chunks ? Math.min(first + BaselineModel.CHUNK, promptTokens) : first + 1;
+    private int endPosition(int step) {
+        int first = firstPosition(step);
+        return step < chunks ? Math.min(first + BaselineModel.BATCH_ROWS, promptTokens) : first + 1;
     }
 
-    /** Whether there is such a step. */
-    boolean goesOn(int step) {
-        return step != chunks + text.length - promptTokens - 1 && failure == null;
+    /** Whether the step exists and the run has not failed. */
+    boolean hasStep(int step) {
+        return step != chunks + sequence.length - promptTokens - 1 && failure == null;
     }
 
-    /** Whether a step is a token, and not a chunk of the prompt. */
-    boolean decodes(int step) {
+    /** Whether a step decodes a token rather than a prompt chunk. */
+    boolean isDecodeStep(int step) {
         return step >= chunks;
     }
 
-    /** How many rows a step has. */
-    int rows(int step) {
-        return end(step) - first(step);
+    int rowCount(int step) {
+        return endPosition(step) - firstPosition(step);
     }
 
-    /** Waits, awake, for a part's turn; false when it does not come. */
-    boolean awaits(int step, int index) {
-        while (turn.get() != step * parts + index && failure == null) {
+    /** Spins until it is a stage's turn; false if the run has failed. */
+    boolean awaitTurn(int step, int index) {
+        while (turn.get() != step * stageCount + index && failure == null) {
             Thread.onSpinWait();
         }
         if (firstNanos == 0 && index == 0) {
@@ -94,12 +96,12 @@ final class PipelineRun {
         return failure == null;
     }
 
-    /** Writes what a step computes; true. */
+    /** Writes a step's input rows; always returns true. */
     boolean fill(BatchInput rows, int step, int index) {
-        int end = end(step);
+        int end = endPosition(step);
         rows.clear();
-        for (int at = first(step); at < end; at++) {
-            rows.add(text[at], at, 0, at == end - 1 && end >= promptTokens);
+        for (int position = firstPosition(step); position < end; position++) {
+            rows.add(sequence[position], position, 0, position == end - 1 && end >= promptTokens);
         }
         if (index > 0) {
             MemorySegment from = MemorySegment.ofArray(hidden);
@@ -108,43 +110,42 @@ final class PipelineRun {
         return true;
     }
 
-    void passOn(MemorySegment results) {
+    void forward(MemorySegment results) {
         hidden = results.toArray(ValueLayout.JAVA_FLOAT);
         turn.incrementAndGet();
     }
 
-    /** The tail's end of a step. */
-    void choose(int step, LlamaStage stage, int row, TokenSampler sampler) {
-        int position = end(step);
+    /** Ends a step at the tail, sampling a token once the prompt is complete. */
+    void sample(int step, LlamaStage stage, int row, TokenSampler sampler) {
+        int position = endPosition(step);
         if (position >= promptTokens) {
-            text[position] = sampler.sample(stage.logits(row), position, text);
+            sequence[position] = sampler.sample(stage.logits(row), position, sequence);
             lastNanos = System.nanoTime();
         }
         turn.incrementAndGet();
     }
 
-    void fail(Throwable why) {
-        failure = why;
+    void fail(Throwable cause) {
+        failure = cause;
     }
 
-    /** A part has nothing more to do. */
-    void left() {
-        players.countDown();
+    void onStageDone() {
+        runningStages.countDown();
     }
 
     /**
-     * Waits until all parts have left.
+     * Waits until all stages are done.
      *
-     * @return tokens per second, of those that it made
+     * @return the tokens per second generated by this run
      */
     double finish() throws InterruptedException {
-        players.await();
-        Throwable why = failure;
-        if (why != null) {
+        runningStages.await();
+        Throwable cause = failure;
+        if (cause != null) {
             throw new BenchException(
-                    "The model's parts cannot be computed here: " + why.getMessage(), why);
+                    "The model's parts cannot be computed here: " + cause.getMessage(), cause);
         }
-        int made = text.length - promptTokens - (firstStep == 0 ? 0 : 1);
-        return made * 1e9 / (lastNanos - firstNanos);
+        int generatedTokens = sequence.length - promptTokens - (firstStep == 0 ? 0 : 1);
+        return generatedTokens * 1e9 / (lastNanos - firstNanos);
     }
 }

@@ -16,16 +16,16 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
-/** One part of a model, loaded, on a thread of its own that computes it. */
+/** One shard of the in-process pipeline, loaded and computed on its own thread. */
 final class PipelineStage implements AutoCloseable {
     private final ExecutorService thread;
     private final Future<Loaded> loaded;
 
-    /** What a part needs; confined to its thread. */
+    /** The shard's native resources; confined to its thread. */
     private static final class Loaded implements AutoCloseable {
         final LlamaStage stage;
         final BatchInput rows;
-        final @Nullable TokenSampler sampler; // of the tail: the likeliest token
+        final @Nullable TokenSampler sampler; // tail only; greedy
         private final LlamaModel model;
         private final Arena arena = Arena.ofConfined();
 
@@ -33,8 +33,8 @@ final class PipelineStage implements AutoCloseable {
                 throws StageException {
             model = LlamaModel.load(library, file, 0);
             stage = model.openStage(span, blockCount, options);
-            rows = new BatchInput(arena, BaselineModel.CHUNK, model.width());
-            sampler = span.isTail(blockCount) ? stage.sampler(BaselineModel.GREEDY) : null;
+            rows = new BatchInput(arena, BaselineModel.BATCH_ROWS, model.width());
+            sampler = span.isTail(blockCount) ? stage.newSampler(BaselineModel.GREEDY) : null;
         }
 
         @Override
@@ -49,11 +49,11 @@ final class PipelineStage implements AutoCloseable {
     }
 
     /**
-     * Begins to load it.
+     * Starts loading the shard.
      *
-     * @param file the shard
-     * @param span its blocks
-     * @param blockCount of the model
+     * @param file the shard file
+     * @param span the shard's blocks
+     * @param blockCount the number of blocks in the whole model
      */
     PipelineStage(
             LlamaLibrary library, Path file, Span span, int blockCount, StageOptions options) {
@@ -63,46 +63,46 @@ final class PipelineStage implements AutoCloseable {
         loaded = thread.submit(() -> new Loaded(library, file, span, blockCount, options));
     }
 
-    /** Plays its part in an answer. */
-    void play(PipelineRun relay, int index) {
-        var _ = thread.submit(() -> turns(relay, index));
+    /** Starts this stage's share of a run. */
+    void submit(PipelineRun run, int index) {
+        var _ = thread.submit(() -> runSteps(run, index));
     }
 
-    private void turns(PipelineRun relay, int index) {
+    private void runSteps(PipelineRun run, int index) {
         try {
-            Loaded part = loaded.get();
-            part.stage.truncate(0, relay.first(relay.firstStep()));
-            for (int step = relay.firstStep(); relay.goesOn(step); step++) {
-                if (relay.decodes(step) && part.stage.anticipates()) {
-                    decode(part, relay, step, index);
-                } else if (relay.awaits(step, index)) {
-                    relay.fill(part.rows, step, index);
-                    part.stage.compute(part.rows);
-                    passOn(part, relay, step);
+            Loaded state = loaded.get();
+            state.stage.truncate(0, run.firstPosition(run.firstStep()));
+            for (int step = run.firstStep(); run.hasStep(step); step++) {
+                if (run.isDecodeStep(step) && state.stage.supportsEarlyStart()) {
+                    decode(state, run, step, index);
+                } else if (run.awaitTurn(step, index)) {
+                    run.fill(state.rows, step, index);
+                    state.stage.compute(state.rows);
+                    forward(state, run, step);
                 }
             }
         } catch (StageException | ExecutionException | InterruptedException | RuntimeException e) {
-            relay.fail(e);
+            run.fail(e);
         } finally {
-            relay.left();
+            run.onStageDone();
         }
     }
 
-    /** As the workers do it: the next token is begun before it is there. */
-    private static void decode(Loaded part, PipelineRun relay, int step, int index)
+    /** Starts decoding the next token before its input arrives, as the workers do. */
+    private static void decode(Loaded state, PipelineRun run, int step, int index)
             throws StageException {
         var _ =
-                part.stage.anticipate(
+                state.stage.computeEarly(
                         0,
-                        row -> relay.awaits(step, index) && relay.fill(row, step, index),
-                        _ -> passOn(part, relay, step));
+                        row -> run.awaitTurn(step, index) && run.fill(row, step, index),
+                        _ -> forward(state, run, step));
     }
 
-    private static void passOn(Loaded part, PipelineRun relay, int step) {
-        if (part.sampler != null) {
-            relay.choose(step, part.stage, relay.rows(step) - 1, part.sampler);
+    private static void forward(Loaded state, PipelineRun run, int step) {
+        if (state.sampler != null) {
+            run.sample(step, state.stage, run.rowCount(step) - 1, state.sampler);
         } else {
-            relay.passOn(part.stage.hiddenStates());
+            run.forward(state.stage.hiddenStates());
         }
     }
 

@@ -20,25 +20,25 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * How long planning takes in a large pool whose workers come and go: a made-up pool, each worker of
- * another size and speed, of which a few are replaced before each plan. The same seed gives the
- * same pool. What is given comes to serve before the next plan.
+ * Measures planning time in a large synthetic pool with worker churn. Workers differ in size and
+ * speed, and a few are replaced before each plan. Assigned shards start serving before the next
+ * plan. The same seed gives the same pool.
  */
 public final class PlannerBench {
     private static final long GIGA = 1_000_000_000L;
     private static final int KV_POSITIONS = 4096;
-    private static final int LEAST_KV_POSITIONS = 256;
+    private static final int MIN_KV_POSITIONS = 256;
 
     /**
-     * What was seen.
+     * The results. The component names are JSON keys.
      *
-     * @param firstMillis time of the plan for the empty pool
-     * @param p50Millis median time of planning a change
-     * @param p99Millis of a hundred changes, the time of the slowest but one
-     * @param worstMillis time of the slowest change
-     * @param lostModels models left without a chain, summed over the plans
+     * @param firstMillis time to plan the initially empty pool
+     * @param p50Millis median time to plan a change
+     * @param p99Millis the 99th percentile
+     * @param worstMillis the maximum
+     * @param lostModels models left without a complete route, summed over all plans
      * @param movedBytes weights fetched for all changes
-     * @param lostBytes weights that the workers who went had held
+     * @param lostBytes weights that the removed workers held
      */
     public record Result(
             double firstMillis,
@@ -53,42 +53,42 @@ public final class PlannerBench {
     private final List<PlanModel> models = new ArrayList<>();
     private final SortedMap<String, PlanWorker> workers = new TreeMap<>();
     private Placement placement = Placement.EMPTY;
-    private int named;
+    private int nextWorkerId;
     private long movedBytes;
     private long lostBytes;
 
-    /** Models without a chain in the latest plan. */
-    private int lost;
+    /** Models without a complete route in the latest plan. */
+    private int uncoveredModels;
 
     private PlannerBench(long seed) {
         this.random = new Random(seed);
     }
 
     /**
-     * Runs it.
+     * Runs the benchmark.
      *
      * @param workerCount workers in the pool
-     * @param modelCount models, of 4 to 80 blocks and 50 MB to 40 GB
-     * @param changes plans timed
+     * @param modelCount models, each of 4 to 80 layers and 50 MB to 40 GB
+     * @param changes the number of plans to time
      * @param replaced workers replaced before each plan
      */
     public static Result run(
             int workerCount, int modelCount, int changes, int replaced, long seed) {
         PlannerBench bench = new PlannerBench(seed);
         for (int i = 0; i < modelCount; i++) {
-            bench.models.add(bench.model(i));
+            bench.models.add(bench.randomModel(i));
         }
         for (int i = 0; i < workerCount; i++) {
-            bench.join();
+            bench.addWorker();
         }
-        double first = bench.plan();
+        double first = bench.timePlan();
         bench.movedBytes = 0;
         double[] millis = new double[changes];
-        int lost = 0;
+        int uncoveredModels = 0;
         for (int i = 0; i < changes; i++) {
-            bench.replace(replaced);
-            millis[i] = bench.plan();
-            lost += bench.lost;
+            bench.replaceWorkers(replaced);
+            millis[i] = bench.timePlan();
+            uncoveredModels += bench.uncoveredModels;
         }
         Arrays.sort(millis);
         return new Result(
@@ -96,23 +96,23 @@ public final class PlannerBench {
                 millis[changes / 2],
                 millis[Math.min(changes - 1, changes * 99 / 100)],
                 millis[changes - 1],
-                lost,
+                uncoveredModels,
                 bench.movedBytes,
                 bench.lostBytes);
     }
 
-    private double plan() {
+    private double timePlan() {
         PlanInput view =
                 new PlanInput(
                         List.copyOf(workers.values()),
                         models,
                         placement,
                         KV_POSITIONS,
-                        LEAST_KV_POSITIONS);
-        long begun = System.nanoTime();
+                        MIN_KV_POSITIONS);
+        long startNanos = System.nanoTime();
         Plan plan = Planner.plan(view);
-        double millis = (System.nanoTime() - begun) / 1e6;
-        lost = plan.shortfalls().size();
+        double millis = (System.nanoTime() - startNanos) / 1e6;
+        uncoveredModels = plan.shortfalls().size();
         adopt(plan);
         return millis;
     }
@@ -129,14 +129,14 @@ public final class PlannerBench {
                     PlanWorker worker = workers.get(id);
                     if (worker != null && !shards.equals(worker.serving())) {
                         workers.put(id, worker.serving(shards));
-                        List<AssignedShard> more = new ArrayList<>(shards);
-                        more.removeAll(old.getOrDefault(id, List.of()));
-                        movedBytes += weights(more);
+                        List<AssignedShard> added = new ArrayList<>(shards);
+                        added.removeAll(old.getOrDefault(id, List.of()));
+                        movedBytes += weightBytes(added);
                     }
                 });
     }
 
-    private long weights(List<AssignedShard> shards) {
+    private long weightBytes(List<AssignedShard> shards) {
         long bytes = 0;
         for (AssignedShard shard : shards) {
             for (PlanModel model : models) {
@@ -148,33 +148,33 @@ public final class PlannerBench {
         return bytes;
     }
 
-    private void join() {
-        String id = "w%06d".formatted(named++);
+    private void addWorker() {
+        String id = "w%06d".formatted(nextWorkerId++);
         long memory = (2L << random.nextInt(5)) * GIGA + random.nextLong(GIGA);
         long speed = (5L + random.nextInt(95)) * GIGA;
         workers.put(id, new PlanWorker(id, memory, speed, LlamaRelease.B4916));
     }
 
-    private void replace(int count) {
+    private void replaceWorkers(int count) {
         List<String> ids = new ArrayList<>(workers.keySet());
         for (int i = 0; i < count; i++) {
-            String gone = ids.get(random.nextInt(ids.size()));
-            if (workers.remove(gone) != null) {
-                lostBytes += weights(placement.of(gone));
-                join();
+            String removedId = ids.get(random.nextInt(ids.size()));
+            if (workers.remove(removedId) != null) {
+                lostBytes += weightBytes(placement.of(removedId));
+                addWorker();
             }
         }
     }
 
-    private PlanModel model(int number) {
+    private PlanModel randomModel(int number) {
         int blocks = 4 + random.nextInt(77);
         long perBlock = (long) (12e6 * Math.pow(40, random.nextDouble()));
-        long ends = 2 * perBlock;
+        long embeddingBytes = 2 * perBlock;
         ModelFootprint footprint =
                 new ModelFootprint(
                         Collections.nCopies(blocks, perBlock),
-                        ends,
-                        ends,
+                        embeddingBytes,
+                        embeddingBytes,
                         false,
                         4096,
                         4096,

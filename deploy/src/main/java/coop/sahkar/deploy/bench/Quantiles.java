@@ -3,24 +3,24 @@ package coop.sahkar.deploy.bench;
 import java.util.Arrays;
 import java.util.List;
 
-/** Measured values by their rank. */
+/** Nearest-rank quantiles of measured values. */
 public final class Quantiles {
     private Quantiles() {}
 
     /**
-     * The least of the values that a share of them does not exceed.
+     * The smallest value that the given fraction of the values do not exceed.
      *
-     * @param share above 0; 1 gives the largest
-     * @return 0 where nothing was measured
+     * @param fraction greater than 0; 1 gives the maximum
+     * @return 0 if there are no values
      */
-    public static double of(double share, double... values) {
+    public static double of(double fraction, double... values) {
         double[] sorted = values.clone();
         Arrays.sort(sorted);
-        return sorted.length == 0 ? 0 : sorted[(int) Math.ceil(share * sorted.length) - 1];
+        return sorted.length == 0 ? 0 : sorted[(int) Math.ceil(fraction * sorted.length) - 1];
     }
 
-    /** The same. */
-    public static double of(double share, List<? extends Number> values) {
-        return of(share, values.stream().mapToDouble(Number::doubleValue).toArray());
+    /** The same quantile for a list. */
+    public static double of(double fraction, List<? extends Number> values) {
+        return of(fraction, values.stream().mapToDouble(Number::doubleValue).toArray());
     }
 }

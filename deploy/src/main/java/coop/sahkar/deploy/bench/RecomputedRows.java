@@ -11,13 +11,13 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /**
- * How many rows each shard has computed again, as its worker last reported.
+ * The number of token rows that each shard has recomputed, as last reported by its worker.
  *
- * @param ofShards by worker and span
+ * @param byShard the counts by worker and span
  */
-record RecomputedRows(Map<String, Long> ofShards) {
+record RecomputedRows(Map<String, Long> byShard) {
 
-    /** What the pool has reported until now. */
+    /** Takes a snapshot of the pool's counters. */
     static RecomputedRows of(DemoPool pool) {
         Map<String, Long> rows = new TreeMap<>();
         for (WorkerStatus worker : pool.workers()) {
@@ -30,26 +30,26 @@ record RecomputedRows(Map<String, Long> ofShards) {
         return new RecomputedRows(rows);
     }
 
-    /** What came to it since; of shards that were there before. */
+    /** The increase since an earlier snapshot; a new or reset counter counts in full. */
     RecomputedRows since(RecomputedRows before) {
         Map<String, Long> rows = new TreeMap<>();
-        ofShards.forEach((shard, now) -> {
-            Long then = before.ofShards.get(shard);
-            rows.put(shard, then == null || then > now ? now : now - then);
+        byShard.forEach((shard, current) -> {
+            Long previous = before.byShard.get(shard);
+            rows.put(shard, previous == null || previous > current ? current : current - previous);
         });
         return new RecomputedRows(rows);
     }
 
-    /** Those of stages of a route whose workers were not lost. */
+    /** The sum over the route's stages whose workers were not lost. */
     long ofSurvivors(List<RouteStage> route, Set<String> lost) {
         return route.stream()
                 .filter(stage -> !lost.contains(stage.workerId()))
-                .mapToLong(stage -> ofShards.getOrDefault(key(stage.workerId(), stage.span()), 0L))
+                .mapToLong(stage -> byShard.getOrDefault(key(stage.workerId(), stage.span()), 0L))
                 .sum();
     }
 
-    long all() {
-        return ofShards.values().stream().mapToLong(Long::longValue).sum();
+    long total() {
+        return byShard.values().stream().mapToLong(Long::longValue).sum();
     }
 
     private static String key(String worker, Span span) {

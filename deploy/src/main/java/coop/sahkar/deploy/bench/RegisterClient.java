@@ -29,31 +29,34 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * One client of one coordinator: reads, writes and swaps settings of the policy, moves accounts
- * between tiers, makes and ends keys, lists them, and writes down what it heard. Not thread-safe.
+ * A test client of one coordinator. It reads, writes and compare-and-swaps policy settings, moves
+ * accounts between tiers, creates, revokes and lists keys, and records each result. Not
+ * thread-safe.
  */
 final class RegisterClient {
-    private static final int MOST_KEYS = 2;
-    private static final Pattern IS_NOT = Pattern.compile("is '([^']*)' and not '");
+    private static final int MAX_KEYS = 2;
+    private static final Pattern MISMATCH = Pattern.compile("is '([^']*)' and not '");
 
     private final String name;
     private final Registers registers;
     private final HistoryRecorder histories;
     private final Supplier<AccountsBlockingStub> accounts;
     private final Supplier<Map<String, String>> policy;
-    private final boolean onlyReads;
+    private final boolean readOnly;
     private final RandomGenerator random;
-    private final Map<String, String> seen = new TreeMap<>();
+    private final Map<String, String> lastValues = new TreeMap<>();
     private final Deque<KeyMessage> keys = new ArrayDeque<>();
 
-    /** Labels of keys that may have been made. */
-    private final Set<String> orphans = new TreeSet<>();
+    /** The labels of keys whose creation had an unknown outcome. */
+    private final Set<String> unconfirmedKeys = new TreeSet<>();
 
     /**
-     * @param name of client and coordinator, for people
-     * @param accounts the coordinator's accounts, with a fresh deadline
-     * @param policy reads the settings there
-     * @param onlyReads it does nothing else: who writes waits long at a coordinator that is cut off
+     * Creates a client.
+     *
+     * @param name identifies the client and its coordinator in reports
+     * @param accounts supplies the coordinator's accounts stub with a fresh deadline
+     * @param policy reads the settings from that coordinator
+     * @param readOnly whether it never writes; writes block for long on a partitioned coordinator
      */
     RegisterClient(
             String name,
@@ -61,31 +64,31 @@ final class RegisterClient {
             HistoryRecorder histories,
             Supplier<AccountsBlockingStub> accounts,
             Supplier<Map<String, String>> policy,
-            boolean onlyReads,
+            boolean readOnly,
             RandomGenerator random) {
         this.name = name;
         this.registers = registers;
         this.histories = histories;
         this.accounts = accounts;
         this.policy = policy;
-        this.onlyReads = onlyReads;
+        this.readOnly = readOnly;
         this.random = random;
     }
 
-    /** One call of some kind. */
-    void call() {
-        if (onlyReads) {
+    /** Makes one call of a random kind. */
+    void callRandom() {
+        if (readOnly) {
             read();
             return;
         }
         switch (random.nextInt(10)) {
             case 0, 1, 2 -> read();
             case 3, 4 -> write();
-            case 5, 6 -> swap();
+            case 5, 6 -> compareAndSwap();
             case 7 -> list();
             case 8 -> create();
             default -> {
-                if (keys.size() < MOST_KEYS) {
+                if (keys.size() < MAX_KEYS) {
                     create();
                 } else {
                     revoke();
@@ -102,7 +105,7 @@ final class RegisterClient {
             for (String register : registers.settings()) {
                 String value = settings.get(register);
                 if (value != null) {
-                    seen.put(register, value);
+                    lastValues.put(register, value);
                     add(register, new RegisterAction.Read(value), called, returned);
                 }
             }
@@ -113,20 +116,20 @@ final class RegisterClient {
     }
 
     private void write() {
-        String register = registers.setting(random);
+        String register = registers.randomSetting(random);
         String value = registers.freshValue(register);
         SetPolicyRequest request =
                 SetPolicyRequest.newBuilder().addSettings(setting(register, value)).build();
         long called = System.nanoTime();
-        change(
+        mutate(
                 () -> accounts.get().setPolicy(request),
                 returned -> add(register, new RegisterAction.Write(value), called, returned),
                 RegisterClient::unexpected);
     }
 
-    private void swap() {
-        String register = registers.setting(random);
-        String expected = seen.getOrDefault(register, "");
+    private void compareAndSwap() {
+        String register = registers.randomSetting(random);
+        String expected = lastValues.getOrDefault(register, "");
         String value = registers.freshValue(register);
         SetPolicyRequest request =
                 SetPolicyRequest.newBuilder()
@@ -134,23 +137,27 @@ final class RegisterClient {
                         .addExpected(setting(register, expected))
                         .build();
         long called = System.nanoTime();
-        change(
+        mutate(
                 () -> accounts.get().setPolicy(request),
                 returned ->
                         add(register, new RegisterAction.Swap(expected, value), called, returned),
-                refused -> {
-                    Matcher is = IS_NOT.matcher(String.valueOf(refused.getDescription()));
-                    if (!is.find()) {
-                        unexpected(refused);
+                status -> {
+                    Matcher mismatch = MISMATCH.matcher(String.valueOf(status.getDescription()));
+                    if (!mismatch.find()) {
+                        unexpected(status);
                     }
-                    seen.put(register, is.group(1));
-                    add(register, new RegisterAction.Read(is.group(1)), called, System.nanoTime());
+                    lastValues.put(register, mismatch.group(1));
+                    add(
+                            register,
+                            new RegisterAction.Read(mismatch.group(1)),
+                            called,
+                            System.nanoTime());
                 });
     }
 
     private void create() {
-        String account = registers.account(random);
-        String tier = registers.tier(random);
+        String account = registers.randomAccount(random);
+        String tier = registers.randomTier(random);
         String label = registers.newKey(histories);
         CreateKeyRequest request =
                 CreateKeyRequest.newBuilder()
@@ -159,26 +166,27 @@ final class RegisterClient {
                         .setLabel(label)
                         .build();
         long called = System.nanoTime();
-        change(
+        mutate(
                         () -> accounts.get().createKey(request),
                         returned -> {
                             add(
-                                    Registers.tierOf(account),
+                                    Registers.tierRegister(account),
                                     new RegisterAction.Write(tier),
                                     called,
                                     returned);
                             if (returned == Operation.NEVER) {
-                                orphans.add(label);
+                                unconfirmedKeys.add(label);
                             }
                             add(
-                                    Registers.key(label),
-                                    new RegisterAction.Swap(Registers.GONE, Registers.GOOD),
+                                    Registers.keyRegister(label),
+                                    new RegisterAction.Swap(Registers.ABSENT, Registers.ACTIVE),
                                     called,
                                     returned);
                         },
-                        _ -> // the account has keys enough; its tier may have changed before
+                        _ -> // The account has too many keys, but its tier may already have
+                             // changed.
                         add(
-                                        Registers.tierOf(account),
+                                        Registers.tierRegister(account),
                                         new RegisterAction.Write(tier),
                                         called,
                                         Operation.NEVER))
@@ -190,12 +198,12 @@ final class RegisterClient {
         KeyMessage key = keys.remove();
         RevokeKeyRequest request = RevokeKeyRequest.newBuilder().setKeyId(key.getId()).build();
         long called = System.nanoTime();
-        change(
+        mutate(
                 () -> accounts.get().revokeKey(request),
                 returned ->
                         add(
-                                Registers.key(key.getLabel()),
-                                new RegisterAction.Write(Registers.GONE),
+                                Registers.keyRegister(key.getLabel()),
+                                new RegisterAction.Write(Registers.ABSENT),
                                 called,
                                 returned),
                 RegisterClient::unexpected);
@@ -209,25 +217,25 @@ final class RegisterClient {
                     accounts.get().listKeys(ListKeysRequest.getDefaultInstance()).getKeysList();
             long returned = System.nanoTime();
             Map<String, String> tiers = new TreeMap<>();
-            Set<String> good = new TreeSet<>();
+            Set<String> active = new TreeSet<>();
             for (KeyMessage key : listed) {
                 tiers.put(key.getAccount(), key.getTier());
                 if (key.getRevokedAtMillis() == 0) {
-                    good.add(key.getLabel());
-                    if (orphans.remove(key.getLabel())) {
+                    active.add(key.getLabel());
+                    if (unconfirmedKeys.remove(key.getLabel())) {
                         keys.add(key);
                     }
                 }
             }
             tiers.forEach((account, tier) ->
                     add(
-                            Registers.tierOf(account),
+                            Registers.tierRegister(account),
                             new RegisterAction.Read(tier),
                             called,
                             returned));
             for (String label : recent) {
-                String value = good.contains(label) ? Registers.GOOD : Registers.GONE;
-                add(Registers.key(label), new RegisterAction.Read(value), called, returned);
+                String value = active.contains(label) ? Registers.ACTIVE : Registers.ABSENT;
+                add(Registers.keyRegister(label), new RegisterAction.Read(value), called, returned);
             }
             histories.count(Outcome.ACKNOWLEDGED);
         } catch (StatusRuntimeException e) {
@@ -236,15 +244,17 @@ final class RegisterClient {
     }
 
     /**
-     * Has something changed.
+     * Makes a mutating call and records its outcome.
      *
-     * @param note is told when the answer came; {@link Operation#NEVER} if it may yet take effect
-     * @param refused is told why it took no effect
+     * @param onReturn receives the response time, or {@link Operation#NEVER} if the call may still
+     *     take effect
+     * @param onRefused receives the status if the call had no effect
      */
-    private <T> Optional<T> change(Supplier<T> call, LongConsumer note, Consumer<Status> refused) {
+    private <T> Optional<T> mutate(
+            Supplier<T> call, LongConsumer onReturn, Consumer<Status> onRefused) {
         try {
             T reply = call.get();
-            note.accept(System.nanoTime());
+            onReturn.accept(System.nanoTime());
             histories.count(Outcome.ACKNOWLEDGED);
             return Optional.of(reply);
         } catch (StatusRuntimeException e) {
@@ -252,10 +262,10 @@ final class RegisterClient {
             if (code == Status.Code.UNAVAILABLE
                     || code == Status.Code.DEADLINE_EXCEEDED
                     || code == Status.Code.CANCELLED) {
-                note.accept(Operation.NEVER);
+                onReturn.accept(Operation.NEVER);
                 histories.count(Outcome.UNKNOWN);
             } else {
-                refused.accept(e.getStatus());
+                onRefused.accept(e.getStatus());
                 histories.count(Outcome.REFUSED);
             }
             return Optional.empty();

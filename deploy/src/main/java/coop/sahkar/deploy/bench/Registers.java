@@ -9,76 +9,80 @@ import java.util.random.RandomGenerator;
 import java.util.stream.IntStream;
 
 /**
- * The replicated objects that clients read and write: settings of the policy, which are given a
- * value of their own with each write, the tiers of accounts, and keys, each good or not. None of
- * them bounds what the clients do. Thread-safe.
+ * The replicated registers that the test clients use: policy settings (every write has a unique
+ * value), account tiers, and keys (active or absent). None of them limits what the clients can do.
+ * Thread-safe.
  */
 final class Registers {
-    /** A key that may be used. */
-    static final String GOOD = "good";
+    /** The value of a usable key. */
+    static final String ACTIVE = "good";
 
-    /** A key that is not made yet, or revoked, or forgotten after that. */
-    static final String GONE = "gone";
+    /** The value of a key that is not yet created, is revoked, or was purged after revocation. */
+    static final String ABSENT = "gone";
 
     private static final int TIERS = 6;
     private static final int ACCOUNTS = 3;
 
-    /** Keys are looked for in lists as long as they are among the last ones made. */
+    /** Key listings are checked only for this many of the newest keys. */
     private static final int RECENT_KEYS = 40;
 
     private static final long VALUES_PER_RUN = 1_000_000;
-    private static final String RELAY = "pool.relay_bytes_per_second";
-    private static final long LEAST_RELAY = 1 << 20;
+    private static final String RELAY_SETTING = "pool.relay_bytes_per_second";
+    private static final long MIN_RELAY_BYTES_PER_SECOND = 1 << 20;
 
     private final List<String> settings = new ArrayList<>();
     private final List<String> tiers = IntStream.range(0, TIERS).mapToObj(i -> "r" + i).toList();
     private final Deque<String> recent = new ArrayDeque<>(); // guarded by itself
-    private final int run;
+    private final int runId;
     private final AtomicLong values;
     private final AtomicLong keys = new AtomicLong();
 
     /**
-     * @param run tells its values and keys from those of other runs in the same pool
+     * Creates the registers.
+     *
+     * @param runId distinguishes this run's values and keys from those of other runs in the same
+     *     pool
      */
-    Registers(int run) {
-        this.run = run;
-        this.values = new AtomicLong(run * VALUES_PER_RUN);
-        settings.add(RELAY);
+    Registers(int runId) {
+        this.runId = runId;
+        this.values = new AtomicLong(runId * VALUES_PER_RUN);
+        settings.add(RELAY_SETTING);
         tiers.forEach(tier -> settings.add("tiers.%s.tokens_per_day".formatted(tier)));
     }
 
-    /** The settings of the policy. */
+    /** The names of the policy settings. */
     List<String> settings() {
         return settings;
     }
 
-    String setting(RandomGenerator random) {
+    String randomSetting(RandomGenerator random) {
         return settings.get(random.nextInt(settings.size()));
     }
 
-    /** A value that a setting never had. */
+    /** Returns a value that the setting has never had. */
     String freshValue(String setting) {
         long value = values.incrementAndGet();
-        return Long.toString(setting.equals(RELAY) ? LEAST_RELAY + value : value);
+        return Long.toString(
+                setting.equals(RELAY_SETTING) ? MIN_RELAY_BYTES_PER_SECOND + value : value);
     }
 
-    /** Names of the accounts. */
+    /** The account names. */
     List<String> accounts() {
         return IntStream.range(0, ACCOUNTS).mapToObj(i -> "a" + i).toList();
     }
 
-    String account(RandomGenerator random) {
+    String randomAccount(RandomGenerator random) {
         return accounts().get(random.nextInt(ACCOUNTS));
     }
 
-    String tier(RandomGenerator random) {
+    String randomTier(RandomGenerator random) {
         return tiers.get(random.nextInt(TIERS));
     }
 
-    /** A label for one more key, whose history begins. */
+    /** Allocates a label for a new key and starts its history. */
     String newKey(HistoryRecorder histories) {
-        String label = "k%d-%d".formatted(run, keys.incrementAndGet());
-        histories.begin(key(label), GONE);
+        String label = "k%d-%d".formatted(runId, keys.incrementAndGet());
+        histories.addRegister(keyRegister(label), ABSENT);
         synchronized (recent) {
             recent.add(label);
             if (recent.size() > RECENT_KEYS) {
@@ -88,20 +92,20 @@ final class Registers {
         return label;
     }
 
-    /** Labels of the last keys. */
+    /** The labels of the newest keys. */
     List<String> recentKeys() {
         synchronized (recent) {
             return List.copyOf(recent);
         }
     }
 
-    /** What the register of a key is called. */
-    static String key(String label) {
+    /** The register name of a key. */
+    static String keyRegister(String label) {
         return "key " + label;
     }
 
-    /** What the register of an account's tier is called. */
-    static String tierOf(String account) {
+    /** The register name of an account's tier. */
+    static String tierRegister(String account) {
         return "tier of account " + account;
     }
 }

@@ -15,8 +15,8 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * How far the width of a batch moves a model's choice: answers are computed token by token, as they
- * are generated, and once more all at once, as a stage does that takes a lost one's place.
+ * Measures how much the batch size changes a model's logits. Outputs are computed token by token,
+ * as in generation, and again in large batches, as by a stage that replaces a lost one.
  */
 public final class RoundingBench {
     private static final List<String> QUESTIONS =
@@ -27,7 +27,7 @@ public final class RoundingBench {
                     "What is a co-operative?",
                     "Who was the first to fly?");
 
-    /** More than a question has. */
+    /** An upper bound on the prompt length. */
     private static final int PROMPT_TOKENS = 128;
 
     private final LlamaModel model;
@@ -37,10 +37,10 @@ public final class RoundingBench {
     private final List<Double> turned = new ArrayList<>();
 
     /**
-     * What was found; in logits.
+     * The results, in logits.
      *
-     * @param moved for each token, by how much the lead of the likeliest over the next changed
-     * @param turned how large the lead was where another token became the likeliest
+     * @param moved for each token, the change in the margin between the top two candidates
+     * @param turned the original margin wherever the top token changed
      */
     public record Result(List<Double> moved, List<Double> turned) {
         public Result {
@@ -49,33 +49,33 @@ public final class RoundingBench {
         }
     }
 
-    /** The two likeliest tokens, by how much the first leads. */
-    private record TopTwo(int best, int next, double lead) {
+    /** The two most likely tokens and the difference between their logits. */
+    private record TopTwo(int best, int next, double margin) {
         static TopTwo of(MemorySegment logits) {
             int best = 0;
             int next = 1;
             for (int id = 1; id < logits.byteSize() / Float.BYTES; id++) {
-                if (at(logits, id) > at(logits, best)) {
+                if (logit(logits, id) > logit(logits, best)) {
                     next = best;
                     best = id;
-                } else if (id != next && at(logits, id) > at(logits, next)) {
+                } else if (id != next && logit(logits, id) > logit(logits, next)) {
                     next = id;
                 }
             }
-            return new TopTwo(best, next, at(logits, best) - at(logits, next));
+            return new TopTwo(best, next, logit(logits, best) - logit(logits, next));
         }
     }
 
     private RoundingBench(LlamaModel model, LlamaStage stage, Arena arena) {
         this.model = model;
         this.stage = stage;
-        this.rows = new BatchInput(arena, BaselineModel.CHUNK, model.width());
+        this.rows = new BatchInput(arena, BaselineModel.BATCH_ROWS, model.width());
     }
 
     /**
      * Measures a model in this process.
      *
-     * @param tokens of each answer at most
+     * @param tokens the maximum length of each output
      */
     public static Result measure(LlamaLibrary library, Path file, int threads, int tokens)
             throws StageException {
@@ -88,60 +88,66 @@ public final class RoundingBench {
                 Arena arena = Arena.ofConfined()) {
             RoundingBench bench = new RoundingBench(model, stage, arena);
             for (String question : QUESTIONS) {
-                bench.answer("Question: %s\nAnswer:".formatted(question), tokens);
+                bench.measurePrompt("Question: %s\nAnswer:".formatted(question), tokens);
             }
             return new Result(bench.moved, bench.turned);
         }
     }
 
-    private void answer(String prompt, int tokens) throws StageException {
-        int[] text = model.vocabulary().tokenize(prompt, true, false);
-        int begin = text.length;
+    private void measurePrompt(String prompt, int tokens) throws StageException {
+        int[] sequence = model.vocabulary().tokenize(prompt, true, false);
+        int start = sequence.length;
         List<TopTwo> choices = new ArrayList<>();
         stage.truncate(0, 0);
-        compute(text, 0, begin - 1, choices);
+        compute(sequence, 0, start - 1, choices);
         while (choices.size() < tokens) {
             int best = choices.getLast().best();
-            if (model.vocabulary().endsGeneration(best)) {
+            if (model.vocabulary().isEndOfGeneration(best)) {
                 break;
             }
-            text = Arrays.copyOf(text, text.length + 1);
-            text[text.length - 1] = best;
-            compute(text, text.length - 1, text.length - 1, choices);
+            sequence = Arrays.copyOf(sequence, sequence.length + 1);
+            sequence[sequence.length - 1] = best;
+            compute(sequence, sequence.length - 1, sequence.length - 1, choices);
         }
         stage.truncate(0, 0);
-        List<TopTwo> again = new ArrayList<>();
-        compute(text, 0, begin - 1, again);
+        List<TopTwo> batched = new ArrayList<>();
+        compute(sequence, 0, start - 1, batched);
         for (int i = 0; i < choices.size(); i++) {
-            compare(choices.get(i), again.get(i));
+            compare(choices.get(i), batched.get(i));
         }
     }
 
-    private void compare(TopTwo once, TopTwo again) {
-        boolean same = once.best() == again.best();
-        moved.add(same ? Math.abs(once.lead() - again.lead()) : once.lead() + again.lead());
+    private void compare(TopTwo sequential, TopTwo batched) {
+        boolean same = sequential.best() == batched.best();
+        moved.add(
+                same
+                        ? Math.abs(sequential.margin() - batched.margin())
+                        : sequential.margin() + batched.margin());
         if (!same) {
-            turned.add(once.lead());
+            turned.add(sequential.margin());
         }
     }
 
-    /** Computes a text from a position on; there are choices from another one on. */
-    private void compute(int[] text, int from, int firstChoice, List<TopTwo> choices)
+    /**
+     * Computes a sequence starting at {@code from}, and records the top two tokens from {@code
+     * firstChoice} on.
+     */
+    private void compute(int[] sequence, int from, int firstChoice, List<TopTwo> choices)
             throws StageException {
-        for (int begin = from; begin < text.length; begin += BaselineModel.CHUNK) {
-            int end = Math.min(begin + BaselineModel.CHUNK, text.length);
+        for (int start = from; start < sequence.length; start += BaselineModel.BATCH_ROWS) {
+            int end = Math.min(start + BaselineModel.BATCH_ROWS, sequence.length);
             rows.clear();
-            for (int at = begin; at < end; at++) {
-                rows.add(text[at], at, 0, at >= firstChoice);
+            for (int position = start; position < end; position++) {
+                rows.add(sequence[position], position, 0, position >= firstChoice);
             }
             stage.compute(rows);
-            for (int at = Math.max(begin, firstChoice); at < end; at++) {
-                choices.add(TopTwo.of(stage.logits(at - begin)));
+            for (int position = Math.max(start, firstChoice); position < end; position++) {
+                choices.add(TopTwo.of(stage.logits(position - start)));
             }
         }
     }
 
-    private static double at(MemorySegment logits, int id) {
+    private static double logit(MemorySegment logits, int id) {
         return logits.getAtIndex(ValueLayout.JAVA_FLOAT, id);
     }
 }

@@ -6,41 +6,41 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
 
-/** llama.cpp's own way to compute on several machines: its RPC servers, all on this one. */
+/** A set of local llama.cpp RPC servers, llama.cpp's own mechanism for distributed inference. */
 public final class RpcServers implements AutoCloseable {
     private final List<LocalServer> servers = new ArrayList<>();
 
     /**
-     * Starts them.
+     * Starts the servers.
      *
-     * @param program rpc-server, or ggml-rpc-server
-     * @param threads of each
-     * @throws BenchException in a sentence, if one does not listen
+     * @param program rpc-server or ggml-rpc-server
+     * @param threads threads per server
+     * @throws BenchException if a server does not start listening
      */
     public static RpcServers start(Path program, int count, int threads)
             throws InterruptedException {
-        RpcServers all = new RpcServers();
+        RpcServers result = new RpcServers();
         try {
             for (int i = 0; i < count; i++) {
-                all.servers.add(
+                result.servers.add(
                         LocalServer.start(program, List.of("--threads", String.valueOf(threads))));
             }
-            for (LocalServer server : all.servers) {
-                if (!server.await(server::listens)) {
+            for (LocalServer server : result.servers) {
+                if (!server.await(server::isListening)) {
                     throw new BenchException(program + " does not listen.");
                 }
             }
-            return all;
+            return result;
         } catch (IOException e) {
-            all.close();
+            result.close();
             throw new BenchException(program + " cannot be started: " + e.getMessage() + ".", e);
         } catch (BenchException | InterruptedException e) {
-            all.close();
+            result.close();
             throw e;
         }
     }
 
-    /** What llama-server takes to have them hold the model. */
+    /** The llama-server arguments that offload the model to these servers. */
     public List<String> arguments() {
         String addresses =
                 servers.stream().map(LocalServer::address).collect(Collectors.joining(","));

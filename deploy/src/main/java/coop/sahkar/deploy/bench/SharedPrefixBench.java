@@ -8,8 +8,8 @@ import java.util.Random;
 import java.util.stream.Collectors;
 
 /**
- * How soon chats begin that share long instructions and nothing else, beside the same chats without
- * them. Who is compared takes turns, chat by chat.
+ * Measures the time to first token of chats that share only a long system prompt, against the same
+ * chats without it. The servers alternate chat by chat.
  */
 public final class SharedPrefixBench {
     private static final List<String> WORDS =
@@ -23,17 +23,17 @@ public final class SharedPrefixBench {
                     "chalk", "amber", "cork");
 
     private final List<MultiTurnBench> servers;
-    private final List<List<Turn>> alone = new ArrayList<>();
-    private final List<List<Turn>> instructed = new ArrayList<>();
+    private final List<List<Turn>> withoutPrefix = new ArrayList<>();
+    private final List<List<Turn>> withPrefix = new ArrayList<>();
 
     /**
-     * What one server did.
+     * One server's results. The component names are JSON keys.
      *
-     * @param promptTokens of a chat with instructions
-     * @param cachedTokens of those, how many were not computed in the last chat
-     * @param aloneMillis median time to the first token without instructions
-     * @param firstMillis the same of the first chat with them
-     * @param laterMillis the median of those after it
+     * @param promptTokens the length of a chat with the system prompt
+     * @param cachedTokens how many of those came from the prefix cache in the last chat
+     * @param aloneMillis the median time to first token without the system prompt
+     * @param firstMillis the time to first token of the first chat with it
+     * @param laterMillis the median for the later chats with it
      */
     public record Result(
             int promptTokens,
@@ -41,8 +41,8 @@ public final class SharedPrefixBench {
             double aloneMillis,
             double firstMillis,
             double laterMillis) {
-        /** How many times as long a later chat takes as one without instructions. */
-        public double times() {
+        /** The time to first token of a later chat, relative to one without the system prompt. */
+        public double slowdown() {
             return laterMillis / aloneMillis;
         }
     }
@@ -50,20 +50,20 @@ public final class SharedPrefixBench {
     public SharedPrefixBench(List<MultiTurnBench> servers) {
         this.servers = List.copyOf(servers);
         for (MultiTurnBench _ : servers) {
-            alone.add(new ArrayList<>());
-            instructed.add(new ArrayList<>());
+            withoutPrefix.add(new ArrayList<>());
+            withPrefix.add(new ArrayList<>());
         }
     }
 
     /**
-     * Has the chats.
+     * Runs the chats.
      *
-     * @param sharedWords of the instructions; about as many tokens
+     * @param sharedWords the length of the system prompt, at about one token per word
      * @param chats at least 2
-     * @return what each server did
+     * @return the results of each server
      */
     public List<Result> run(int sharedWords, int chats) {
-        String instructions =
+        String systemPrompt =
                 new Random(1)
                         .ints(sharedWords, 0, WORDS.size())
                         .mapToObj(WORDS::get)
@@ -71,21 +71,21 @@ public final class SharedPrefixBench {
         servers.forEach(server -> server.turn(List.of(question("warm", 0))));
         for (int chat = 0; chat < chats; chat++) {
             for (int server = 0; server < servers.size(); server++) {
-                MultiTurnBench asked = servers.get(server);
-                alone.get(server).add(asked.turn(List.of(question("old", chat))));
-                List<ChatMessage> whole =
-                        List.of(ChatMessage.system(instructions), question("new", chat));
-                instructed.get(server).add(asked.turn(whole));
+                MultiTurnBench bench = servers.get(server);
+                withoutPrefix.get(server).add(bench.turn(List.of(question("old", chat))));
+                List<ChatMessage> messages =
+                        List.of(ChatMessage.system(systemPrompt), question("new", chat));
+                withPrefix.get(server).add(bench.turn(messages));
             }
         }
-        List<Result> figures = new ArrayList<>();
+        List<Result> results = new ArrayList<>();
         for (int server = 0; server < servers.size(); server++) {
-            figures.add(figures(alone.get(server), instructed.get(server)));
+            results.add(result(withoutPrefix.get(server), withPrefix.get(server)));
         }
-        return figures;
+        return results;
     }
 
-    private static Result figures(List<Turn> without, List<Turn> with) {
+    private static Result result(List<Turn> without, List<Turn> with) {
         Turn last = with.getLast();
         return new Result(
                 last.promptTokens(),
@@ -95,7 +95,7 @@ public final class SharedPrefixBench {
                 MultiTurnBench.medianMillis(with.subList(1, with.size())));
     }
 
-    /** Each chat asks something else. */
+    /** A different user message for each chat. */
     private static ChatMessage question(String kind, int chat) {
         String thing = THINGS.get(chat % THINGS.size());
         return ChatMessage.user(

@@ -3,28 +3,27 @@ package coop.sahkar.deploy.bench;
 import coop.sahkar.client.Completion;
 
 /**
- * How fast one generation was.
+ * The speed of one generation.
  *
- * @param prefill tokens of the prompt per second, from the start to the first token
- * @param decode tokens per second, from the first token to the last
+ * @param prefill prompt tokens per second, from the start to the first token
+ * @param decode generated tokens per second, from the first token to the last
  */
 record Speed(double prefill, double decode) {
-    /** Of an answer. */
-    static Speed of(Completion done) {
+    static Speed of(Completion completion) {
         return of(
-                done.usage().promptTokens(),
-                done.timings().firstToken().toNanos(),
-                done.usage().completionTokens(),
-                done.timings().decode().toNanos());
+                completion.usage().promptTokens(),
+                completion.timings().firstToken().toNanos(),
+                completion.usage().completionTokens(),
+                completion.timings().decode().toNanos());
     }
 
     /**
-     * From times.
+     * Computes the speed from timings.
      *
-     * @param promptTokens tokens of the prompt
-     * @param firstTokenNanos from the start to the first token
-     * @param tokens generated
-     * @param decodeNanos from the first to the last of them
+     * @param promptTokens the prompt length
+     * @param firstTokenNanos the time to the first token
+     * @param tokens the number of generated tokens
+     * @param decodeNanos the time from the first to the last token
      */
     static Speed of(int promptTokens, long firstTokenNanos, int tokens, long decodeNanos) {
         return new Speed(

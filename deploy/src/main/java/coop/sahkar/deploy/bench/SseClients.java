@@ -15,23 +15,23 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Readers of streamed answers, each with a connection of its own, all served by one thread: so
- * thousands take next to nothing themselves. Each checks that it gets every token of its answer
- * once, in order, and notes how long each took from the head to here.
+ * Many SSE clients of the chat completions API, each with its own connection. One thread serves
+ * them all, so that thousands add little overhead. Each checks that it receives every token once
+ * and in order, and records the token latency from the head.
  */
 final class SseClients implements AutoCloseable {
     private static final int SLOW_RECEIVE_BYTES = 8 * 1024;
     private static final int BUFFER_BYTES = 64 * 1024;
-    private static final int LONGEST_LINE_BYTES = 16 * 1024;
-    private static final int FAILURES_TOLD = 8;
+    private static final int MAX_LINE_BYTES = 16 * 1024;
+    private static final int MAX_REPORTED_FAILURES = 8;
 
     private final InetSocketAddress gateway;
     private final int tokens;
     private final Selector selector;
-    private final List<Connection> readers = new ArrayList<>();
+    private final List<Connection> connections = new ArrayList<>();
     private final List<String> failures = new ArrayList<>();
-    private final AtomicInteger begun = new AtomicInteger();
-    private final AtomicInteger whole = new AtomicInteger();
+    private final AtomicInteger started = new AtomicInteger();
+    private final AtomicInteger completed = new AtomicInteger();
     private final AtomicInteger failed = new AtomicInteger();
     private final Thread thread = Thread.ofPlatform().daemon().name("readers").unstarted(this::run);
     private final ByteBuffer buffer = ByteBuffer.allocateDirect(BUFFER_BYTES);
@@ -39,7 +39,9 @@ final class SseClients implements AutoCloseable {
     private int delays;
 
     /**
-     * @param tokens length of each answer
+     * Creates the clients.
+     *
+     * @param tokens the length of each completion
      */
     SseClients(InetSocketAddress gateway, int tokens) throws IOException {
         this.gateway = gateway;
@@ -47,8 +49,8 @@ final class SseClients implements AutoCloseable {
         this.selector = Selector.open();
     }
 
-    /** Readers that take everything at once; called once. */
-    void read(int count) throws IOException {
+    /** Connects clients that read as fast as possible; call only once. */
+    void startReading(int count) throws IOException {
         delayNanos = new long[count * tokens];
         for (int i = 0; i < count; i++) {
             connect(PacedHead.PACED, false);
@@ -56,8 +58,8 @@ final class SseClients implements AutoCloseable {
         thread.start();
     }
 
-    /** Readers that ask for all that can be had and then take nothing; called once. */
-    void stall(int count) throws IOException {
+    /** Connects clients that request a maximal stream and never read it; call only once. */
+    void startStalled(int count) throws IOException {
         for (int i = 0; i < count; i++) {
             connect(PacedHead.FLOOD, true);
         }
@@ -68,8 +70,8 @@ final class SseClients implements AutoCloseable {
         if (stalled) {
             channel.setOption(StandardSocketOptions.SO_RCVBUF, SLOW_RECEIVE_BYTES);
         }
-        Connection reader = new Connection(channel);
-        readers.add(reader);
+        Connection connection = new Connection(channel);
+        connections.add(connection);
         channel.connect(gateway);
         ByteBuffer request = ByteBuffer.wrap(request(prompt));
         while (request.hasRemaining()) {
@@ -77,7 +79,7 @@ final class SseClients implements AutoCloseable {
         }
         if (!stalled) {
             channel.configureBlocking(false);
-            channel.register(selector, SelectionKey.OP_READ, reader);
+            channel.register(selector, SelectionKey.OP_READ, connection);
         }
     }
 
@@ -102,34 +104,34 @@ final class SseClients implements AutoCloseable {
                 .getBytes(StandardCharsets.UTF_8);
     }
 
-    /** Readers that have their first token, or failed. */
-    int begun() {
-        return begun.get() + failed.get();
+    /** The number of clients that have received their first token, plus those that failed. */
+    int startedOrFailed() {
+        return started.get() + failed.get();
     }
 
-    /** Readers that have their whole answer, or failed. */
-    int over() {
-        return whole.get() + failed.get();
+    /** The number of clients that have finished or failed. */
+    int completedOrFailed() {
+        return completed.get() + failed.get();
     }
 
-    /** Readers that have their whole answer, each token once. */
-    int whole() {
-        return whole.get();
+    /** The number of clients that received every token exactly once. */
+    int completed() {
+        return completed.get();
     }
 
-    /** What went wrong, the first few of it. */
+    /** The first few failure messages. */
     List<String> failures() {
         synchronized (failures) {
             return List.copyOf(failures);
         }
     }
 
-    /** How long each token took from the head to its reader, the shortest first. */
+    /** The latency of each token from the head to its client, sorted ascending. */
     long[] delayNanos() {
         synchronized (failures) {
-            long[] all = Arrays.copyOf(delayNanos, delays);
-            Arrays.sort(all);
-            return all;
+            long[] sorted = Arrays.copyOf(delayNanos, delays);
+            Arrays.sort(sorted);
+            return sorted;
         }
     }
 
@@ -137,56 +139,56 @@ final class SseClients implements AutoCloseable {
         try {
             while (selector.isOpen()) {
                 selector.select(key -> {
-                    if (key.attachment() instanceof Connection reader) {
-                        reader.ready();
+                    if (key.attachment() instanceof Connection connection) {
+                        connection.onReadable();
                     }
                 });
             }
-        } catch (IOException | java.nio.channels.ClosedSelectorException closed) {
-            failed("the readers stopped: " + closed);
+        } catch (IOException | java.nio.channels.ClosedSelectorException e) {
+            recordFailure("the readers stopped: " + e);
         }
     }
 
-    private void failed(String why) {
+    private void recordFailure(String reason) {
         synchronized (failures) {
-            if (failures.size() < FAILURES_TOLD) {
-                failures.add(why);
+            if (failures.size() < MAX_REPORTED_FAILURES) {
+                failures.add(reason);
             }
         }
     }
 
-    /** One connection. */
+    /** One client's connection and parser state. */
     private final class Connection {
         private final SocketChannel channel;
         private byte[] line = new byte[512];
         private int length;
-        private int next;
-        private boolean over;
+        private int nextIndex;
+        private boolean closed;
 
         Connection(SocketChannel channel) {
             this.channel = channel;
         }
 
-        void ready() {
+        void onReadable() {
             try {
                 int count = channel.read(buffer.clear());
                 long now = System.nanoTime();
                 if (count < 0) {
-                    fail("the stream ended after %d tokens".formatted(next));
+                    fail("the stream ended after %d tokens".formatted(nextIndex));
                     return;
                 }
                 buffer.flip();
-                while (buffer.hasRemaining() && !over) {
-                    take(buffer.get(), now);
+                while (buffer.hasRemaining() && !closed) {
+                    onByte(buffer.get(), now);
                 }
-            } catch (IOException broken) {
-                fail(String.valueOf(broken.getMessage()));
+            } catch (IOException e) {
+                fail(String.valueOf(e.getMessage()));
             }
         }
 
-        private void take(byte octet, long now) {
+        private void onByte(byte octet, long now) {
             if (octet != '\n') {
-                if (length == LONGEST_LINE_BYTES) {
+                if (length == MAX_LINE_BYTES) {
                     fail("a line is too long");
                     return;
                 }
@@ -196,50 +198,50 @@ final class SseClients implements AutoCloseable {
                 line[length++] = octet;
                 return;
             }
-            String said = new String(line, 0, length, StandardCharsets.UTF_8).strip();
+            String text = new String(line, 0, length, StandardCharsets.UTF_8).strip();
             length = 0;
-            if (said.startsWith("data: ")) {
-                data(said, now);
-            } else if (said.startsWith("HTTP/1.1") && !said.contains(" 200")) {
-                fail(said);
+            if (text.startsWith("data: ")) {
+                onData(text, now);
+            } else if (text.startsWith("HTTP/1.1") && !text.contains(" 200")) {
+                fail(text);
             }
         }
 
-        private void data(String said, long now) {
-            if (said.equals("data: [DONE]")) {
+        private void onData(String text, long now) {
+            if (text.equals("data: [DONE]")) {
                 finish();
                 return;
             }
-            String token = text(said);
-            if (said.contains("\"error\"")) {
-                fail(said);
+            String token = parseContent(text);
+            if (text.contains("\"error\"")) {
+                fail(text);
             } else if (token != null && !token.isEmpty()) {
-                token(token, now);
+                onToken(token, now);
             }
         }
 
-        private static @Nullable String text(String said) {
-            String before = "\"content\":\"";
-            int from = said.indexOf(before);
+        private static @Nullable String parseContent(String text) {
+            String prefix = "\"content\":\"";
+            int from = text.indexOf(prefix);
             return from < 0
                     ? null
-                    : said.substring(
-                            from + before.length(), said.indexOf('"', from + before.length()));
+                    : text.substring(
+                            from + prefix.length(), text.indexOf('"', from + prefix.length()));
         }
 
-        private void token(String token, long now) {
+        private void onToken(String token, long now) {
             int colon = token.indexOf(':');
             int index = Integer.parseInt(token, 0, colon, 10);
-            if (index != next) {
-                fail("token %d came where %d was due".formatted(index, next));
+            if (index != nextIndex) {
+                fail("token %d came where %d was due".formatted(index, nextIndex));
                 return;
             }
-            next++;
+            nextIndex++;
             if (index == 0) {
-                begun.incrementAndGet();
+                started.incrementAndGet();
                 return;
             }
-            // The first of an answer waits for route, call and headers: not a token's time.
+            // The first token is excluded: its latency includes routing, call setup and headers.
             long sent = Long.parseLong(token, colon + 1, token.length() - 1, 10);
             synchronized (failures) {
                 delayNanos[delays++] = now - sent;
@@ -247,36 +249,36 @@ final class SseClients implements AutoCloseable {
         }
 
         private void finish() {
-            if (next != tokens) {
-                fail("%d of %d tokens came".formatted(next, tokens));
+            if (nextIndex != tokens) {
+                fail("%d of %d tokens came".formatted(nextIndex, tokens));
                 return;
             }
-            whole.incrementAndGet();
+            completed.incrementAndGet();
             close();
         }
 
-        private void fail(String why) {
+        private void fail(String reason) {
             failed.incrementAndGet();
-            failed(why);
+            recordFailure(reason);
             close();
         }
 
         private void close() {
-            over = true;
+            closed = true;
             try {
                 channel.close();
-            } catch (IOException broken) {
-                failed("a connection could not be closed: " + broken.getMessage());
+            } catch (IOException e) {
+                recordFailure("a connection could not be closed: " + e.getMessage());
             }
         }
     }
 
-    /** Hangs up on everything. */
+    /** Closes all connections. */
     @Override
     public void close() throws IOException {
         selector.close();
-        for (Connection reader : readers) {
-            reader.channel.close();
+        for (Connection connection : connections) {
+            connection.channel.close();
         }
     }
 }

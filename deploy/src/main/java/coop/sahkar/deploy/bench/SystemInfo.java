@@ -8,45 +8,45 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** What the operating system tells of itself and of processes; unknown where it does not. */
+/** Reads machine and process statistics from the operating system, where available. */
 final class SystemInfo {
     private SystemInfo() {}
 
-    /** Load average of the last minute; negative when unknown. */
-    static double load() {
+    /** The one-minute load average; negative if unknown. */
+    static double loadAverage() {
         return ManagementFactory.getOperatingSystemMXBean().getSystemLoadAverage();
     }
 
-    /** The processor's name. */
-    static String processor() {
-        return line(Path.of("/proc/cpuinfo"), "model name").orElse(System.getProperty("os.arch"));
+    static String cpuName() {
+        return readField(Path.of("/proc/cpuinfo"), "model name")
+                .orElse(System.getProperty("os.arch"));
     }
 
-    /** Memory a process holds, in bytes; 0 when unknown. */
+    /** A process's resident set size in bytes; 0 if unknown. */
     static long residentBytes(long pid) {
-        return bytes(pid, "VmRSS");
+        return procStatusBytes(pid, "VmRSS");
     }
 
-    /** The most that it ever held, in bytes; 0 when unknown. */
+    /** A process's peak resident set size in bytes; 0 if unknown. */
     static long peakResidentBytes(long pid) {
-        return bytes(pid, "VmHWM");
+        return procStatusBytes(pid, "VmHWM");
     }
 
-    /** Processor time that a process has used, in nanoseconds; 0 when unknown. */
-    static long processorNanos(long pid) {
+    /** The CPU time that a process has used, in nanoseconds; 0 if unknown. */
+    static long cpuNanos(long pid) {
         return ProcessHandle.of(pid)
                 .flatMap(process -> process.info().totalCpuDuration())
                 .map(Duration::toNanos)
                 .orElse(0L);
     }
 
-    private static long bytes(long pid, String key) {
-        return line(Path.of("/proc", Long.toString(pid), "status"), key)
+    private static long procStatusBytes(long pid, String key) {
+        return readField(Path.of("/proc", Long.toString(pid), "status"), key)
                 .map(value -> Long.parseLong(value.replaceAll("\\D", "")) * 1024)
                 .orElse(0L);
     }
 
-    private static Optional<String> line(Path file, String key) {
+    private static Optional<String> readField(Path file, String key) {
         try (Stream<String> lines = Files.lines(file)) {
             return lines.filter(line -> line.startsWith(key))
                     .map(line -> line.substring(line.indexOf(':') + 1).strip())

@@ -15,121 +15,124 @@ import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Compares what coordinators posted to the books with what readers got: nothing may be posted
- * twice. A coordinator that is killed may have counted something that it has not posted yet, so
- * less may be in the books than was generated. Owned by one thread.
+ * Compares the usage posted to the ledger with what the clients received: nothing may be posted
+ * twice. A killed coordinator may lose usage that it has not posted yet, so the ledger may hold
+ * less than was generated. Not thread-safe.
  */
 final class UsageChecker {
     private static final int TIMEOUT_SECONDS = 20;
     private static final int POLL_MILLIS = 250;
 
-    /** Beyond the interval: batches are on their way. */
-    private static final int SPARE_MILLIS = 3_000;
+    /** Extra wait beyond the posting interval, for batches in flight. */
+    private static final int GRACE_MILLIS = 3_000;
 
-    /** How coordinators reckon a prompt: a token for so many bytes, and one more. */
+    /** Coordinators estimate a prompt as one token per this many bytes, plus one. */
     private static final int PROMPT_BYTES_PER_TOKEN = 4;
 
     /**
-     * Tokens of one answer that a coordinator had counted, but its reader not got, when it was
-     * killed: whoever goes on delivers them, and counts them once more. So many at most, on a busy
-     * machine.
+     * The maximum tokens per completion, on a busy machine, that a killed coordinator had counted
+     * but not delivered. The coordinator that takes over delivers and counts them again.
      */
-    private static final int ON_THEIR_WAY = 32;
+    private static final int MAX_IN_FLIGHT_TOKENS = 32;
 
     private final ClusterPool pool;
-    private final Map<String, LedgerPosting> seen = new TreeMap<>();
-    private int doubled;
+    private final Map<String, LedgerPosting> postings = new TreeMap<>();
+    private int duplicates;
 
     UsageChecker(ClusterPool pool) {
         this.pool = pool;
     }
 
     /**
-     * What the books say beside what readers got.
+     * The ledger compared with what the clients received.
      *
-     * @param batches postings that were seen
-     * @param doubled batches that were seen with two contents, or credits that no batch explains
-     * @param postedMicros micro-credits posted, all together
-     * @param generatedMicros what the tokens cost that readers got, and the prompts of their
-     *     answers
-     * @param onTheirWayMicros what tokens may cost that were counted when a coordinator was killed,
-     *     and again when they were delivered
-     * @param intervalMillis how often a coordinator posts what it counted
+     * @param batches the number of postings seen
+     * @param duplicates the batches seen with two different contents, plus one if the totals do not
+     *     match the batches
+     * @param postedMicros the total micro-credits posted
+     * @param generatedMicros the price of the received tokens and their prompts
+     * @param inFlightMicros the maximum price of in-flight tokens that were counted twice because
+     *     of a kill
+     * @param intervalMillis how often a coordinator posts usage
      */
     record Comparison(
             int batches,
-            int doubled,
+            int duplicates,
             long postedMicros,
             long generatedMicros,
-            long onTheirWayMicros,
+            long inFlightMicros,
             int intervalMillis) {
-        /** Whether nothing was posted twice. */
-        boolean once() {
-            return doubled == 0 && postedMicros <= generatedMicros + onTheirWayMicros;
+        /** True if nothing was posted twice. */
+        boolean hasNoDuplicates() {
+            return duplicates == 0 && postedMicros <= generatedMicros + inFlightMicros;
         }
 
-        double postedPart() {
+        double postedFraction() {
             return generatedMicros == 0 ? 1 : (double) postedMicros / generatedMicros;
         }
     }
 
-    /** Remembers the postings that are kept now. */
-    void look() {
-        read().ifPresent(this::note);
+    /** Records the postings that the ledger currently retains. */
+    void poll() {
+        read().ifPresent(this::recordPostings);
     }
 
-    private void note(LedgerPart books) {
-        for (LedgerPosting posting : books.getPostingsList()) {
+    private void recordPostings(LedgerPart ledger) {
+        for (LedgerPosting posting : ledger.getPostingsList()) {
             String name = posting.getCoordinator() + "#" + posting.getSequence();
-            LedgerPosting before = seen.putIfAbsent(name, posting);
+            LedgerPosting before = postings.putIfAbsent(name, posting);
             if (before != null && !before.equals(posting)) {
-                doubled++;
+                duplicates++;
             }
         }
     }
 
     /**
-     * Waits until everything that was counted is posted, and compares.
+     * Waits until all counted usage is posted, then compares.
      *
-     * @param answers of which at least one token came
-     * @param tokens that came
-     * @param cutOff answers that ran when a coordinator was killed, at most
+     * @param completions the completions that delivered at least one token
+     * @param tokens the tokens delivered
+     * @param interrupted an upper bound on the generations that were running during a kill
      */
-    Comparison compare(long answers, long tokens, long cutOff) throws InterruptedException {
-        LedgerPart books = settled();
-        note(books);
-        long explained = 0;
-        for (LedgerPosting posting : seen.values()) {
-            explained += posting.getSpentList().stream().mapToLong(LedgerAmount::getMicros).sum();
+    Comparison compare(long completions, long tokens, long interrupted)
+            throws InterruptedException {
+        LedgerPart ledger = awaitSettled();
+        recordPostings(ledger);
+        long batchTotal = 0;
+        for (LedgerPosting posting : postings.values()) {
+            batchTotal += posting.getSpentList().stream().mapToLong(LedgerAmount::getMicros).sum();
         }
-        long posted = books.getHead().getEarnedMicros();
-        boolean sums = explained == posted && books.getHead().getSumMicros() == 0;
-        int prompt =
+        long posted = ledger.getHead().getEarnedMicros();
+        boolean balanced = batchTotal == posted && ledger.getHead().getSumMicros() == 0;
+        int promptTokens =
                 1
                         + GenerationLoad.prompt(0).getBytes(StandardCharsets.UTF_8).length
                                 / PROMPT_BYTES_PER_TOKEN;
-        long token = (long) pool.blocks() * books.getHead().getAnswerPriceMicros();
+        long tokenPriceMicros = (long) pool.blockCount() * ledger.getHead().getAnswerPriceMicros();
         long generated =
-                pool.blocks() * answers * prompt * books.getHead().getPromptPriceMicros()
-                        + tokens * token;
+                pool.blockCount()
+                                * completions
+                                * promptTokens
+                                * ledger.getHead().getPromptPriceMicros()
+                        + tokens * tokenPriceMicros;
         return new Comparison(
-                seen.size(),
-                doubled + (sums ? 0 : 1),
+                postings.size(),
+                duplicates + (balanced ? 0 : 1),
                 posted,
                 generated,
-                cutOff * ON_THEIR_WAY * token,
-                books.getHead().getUsageIntervalMillis());
+                interrupted * MAX_IN_FLIGHT_TOKENS * tokenPriceMicros,
+                ledger.getHead().getUsageIntervalMillis());
     }
 
-    /** The books once an interval has gone by and nothing is posted any more. */
-    private LedgerPart settled() throws InterruptedException {
-        long begun = System.nanoTime();
+    /** Returns the ledger after the posting interval and the grace period have passed. */
+    private LedgerPart awaitSettled() throws InterruptedException {
+        long startNanos = System.nanoTime();
         while (true) {
-            Optional<LedgerPart> books = read();
-            long interval = books.map(b -> b.getHead().getUsageIntervalMillis()).orElse(0);
-            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begun);
-            if (books.isPresent() && millis > interval + SPARE_MILLIS) {
-                return books.get();
+            Optional<LedgerPart> ledger = read();
+            long interval = ledger.map(b -> b.getHead().getUsageIntervalMillis()).orElse(0);
+            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos);
+            if (ledger.isPresent() && millis > interval + GRACE_MILLIS) {
+                return ledger.get();
             }
             if (millis > TimeUnit.SECONDS.toMillis(TIMEOUT_SECONDS) + interval) {
                 throw new BenchException("No coordinator shows the books.");
@@ -139,18 +142,19 @@ final class UsageChecker {
     }
 
     private Optional<LedgerPart> read() {
-        LedgerRequest all = LedgerRequest.newBuilder().setPostings(true).setLatest(true).build();
+        LedgerRequest request =
+                LedgerRequest.newBuilder().setPostings(true).setLatest(true).build();
         for (String id : pool.ids()) {
             try {
                 Iterator<LedgerPart> parts =
                         LedgerGrpc.newBlockingStub(pool.channel(id))
                                 .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
-                                .read(all);
-                LedgerPart.Builder books = LedgerPart.newBuilder();
-                parts.forEachRemaining(books::mergeFrom);
-                return Optional.of(books.build());
+                                .read(request);
+                LedgerPart.Builder ledger = LedgerPart.newBuilder();
+                parts.forEachRemaining(ledger::mergeFrom);
+                return Optional.of(ledger.build());
             } catch (StatusRuntimeException e) {
-                // This one is away; another shows the same.
+                // This coordinator is down; try the next.
             }
         }
         return Optional.empty();

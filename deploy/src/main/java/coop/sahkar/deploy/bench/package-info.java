@@ -1,4 +1,7 @@
-/** {@code sahkar bench}: a chain of workers beside one process, in one run on one machine. */
+/**
+ * {@code sahkar bench}: compares a chain of workers with a single process, in one run on one
+ * machine.
+ */
 @NullMarked
 package coop.sahkar.deploy.bench;
 

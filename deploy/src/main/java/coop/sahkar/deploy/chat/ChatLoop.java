@@ -13,9 +13,12 @@ import org.jline.reader.UserInterruptException;
 import org.jline.terminal.Terminal;
 import org.jline.terminal.TerminalBuilder;
 
-/** Reads questions from the terminal and shows answers, until the person leaves. */
+/**
+ * The interactive chat loop: reads prompts from the terminal and streams responses until the user
+ * exits.
+ */
 public final class ChatLoop {
-    /** How the person left. */
+    /** How the user exited. */
     public enum ExitReason {
         /** With /quit or Ctrl-D. */
         DONE,
@@ -38,14 +41,16 @@ public final class ChatLoop {
     private final Path history;
 
     /**
-     * @param history file that keeps the lines typed, for the arrow keys
+     * Creates a loop for a conversation.
+     *
+     * @param history the file that stores input history for the arrow keys
      */
     public ChatLoop(Conversation conversation, Path history) {
         this.conversation = conversation;
         this.history = history;
     }
 
-    /** Runs until the person leaves. */
+    /** Runs until the user exits. */
     public ExitReason run() throws IOException {
         try (Terminal terminal = terminal()) {
             LineReader reader =
@@ -57,96 +62,98 @@ public final class ChatLoop {
                             .variable(LineReader.HISTORY_SIZE, HISTORY_LINES)
                             .variable(LineReader.SECONDARY_PROMPT_PATTERN, "  ")
                             .build();
-            terminal.handle(Terminal.Signal.INT, _ -> conversation.stop());
-            say(terminal, "/help lists what else there is.");
+            terminal.handle(Terminal.Signal.INT, _ -> conversation.cancel());
+            println(terminal, "/help lists what else there is.");
             boolean warned = false;
             while (true) {
-                String typed;
+                String input;
                 try {
-                    typed = LineContinuationParser.joined(reader.readLine("> ")).strip();
+                    input = LineContinuationParser.joinLines(reader.readLine("> ")).strip();
                     warned = false;
                 } catch (UserInterruptException e) {
                     boolean empty = e.getPartialLine().isBlank();
                     if (empty && warned) {
                         return ExitReason.INTERRUPTED;
                     }
-                    // One that was meant for an answer may come a moment too late.
+                    // A Ctrl-C meant to stop a response may arrive just after it ends.
                     warned = empty;
-                    say(terminal, empty ? "Ctrl-C once more leaves, as does Ctrl-D." : "");
+                    println(terminal, empty ? "Ctrl-C once more leaves, as does Ctrl-D." : "");
                     continue;
                 } catch (EndOfFileException e) {
                     return ExitReason.DONE;
                 }
-                if (typed.equals("/quit") || typed.equals("/exit")) {
+                if (input.equals("/quit") || input.equals("/exit")) {
                     return ExitReason.DONE;
                 }
-                take(terminal, typed);
+                handleInput(terminal, input);
             }
         }
     }
 
     /**
-     * At the prompt a Ctrl-C is a key. JLine would also raise it as a signal, and the next prompt
-     * took that for a second press.
+     * Builds a terminal on which Ctrl-C at the prompt is only a key. JLine would otherwise also
+     * raise a signal, which the next prompt would treat as a second press.
      */
     private static Terminal terminal() throws IOException {
         System.setProperty(TerminalBuilder.PROP_SOFTWARE_SIGNALS, "false");
         return TerminalBuilder.builder().system(true).dumb(true).build();
     }
 
-    private void take(Terminal terminal, String typed) {
-        if (typed.isEmpty()) {
+    private void handleInput(Terminal terminal, String input) {
+        if (input.isEmpty()) {
             return;
         }
         try {
-            if (typed.startsWith("/")) {
-                command(terminal, typed);
+            if (input.startsWith("/")) {
+                runCommand(terminal, input);
             } else {
-                conversation.ask(typed, text -> show(terminal, text));
-                say(terminal, "\n");
+                conversation.ask(input, text -> print(terminal, text));
+                println(terminal, "\n");
             }
-        } catch (InferenceException.Cancelled stopped) {
-            say(terminal, "\n[stopped]\n");
+        } catch (InferenceException.Cancelled cancelled) {
+            println(terminal, "\n[stopped]\n");
         } catch (InferenceException failure) {
-            say(terminal, "\n[" + failure.getMessage() + "]\n");
+            println(terminal, "\n[" + failure.getMessage() + "]\n");
         }
     }
 
-    private void command(Terminal terminal, String typed) {
-        int space = typed.indexOf(' ');
-        String name = space < 0 ? typed : typed.substring(0, space);
-        String rest = space < 0 ? "" : typed.substring(space).strip();
+    private void runCommand(Terminal terminal, String input) {
+        int space = input.indexOf(' ');
+        String name = space < 0 ? input : input.substring(0, space);
+        String argument = space < 0 ? "" : input.substring(space).strip();
         switch (name) {
-            case "/help" -> say(terminal, HELP);
+            case "/help" -> println(terminal, HELP);
             case "/system" -> {
-                conversation.system(rest);
-                say(terminal, "A new conversation" + (rest.isEmpty() ? "." : " under: " + rest));
+                conversation.setSystemPrompt(argument);
+                println(
+                        terminal,
+                        "A new conversation" + (argument.isEmpty() ? "." : " under: " + argument));
             }
-            case "/model" -> model(terminal, rest);
+            case "/model" -> selectModel(terminal, argument);
             case "/stats" ->
-                    say(
+                    println(
                             terminal,
                             conversation
-                                    .last()
-                                    .map(CompletionStats::of)
+                                    .lastCompletion()
+                                    .map(CompletionStats::format)
                                     .orElse("No answer is complete yet."));
-            default -> say(terminal, "There is no " + name + ".\n" + HELP);
+            default -> println(terminal, "There is no " + name + ".\n" + HELP);
         }
     }
 
-    private void model(Terminal terminal, String name) {
+    private void selectModel(Terminal terminal, String name) {
         List<ModelInfo> models = conversation.client().models();
         if (name.isEmpty() || models.stream().anyMatch(model -> isNamed(model, name))) {
             if (!name.isEmpty()) {
                 conversation.model(name);
             }
         } else {
-            say(terminal, "There is no model " + name + "; there are:");
+            println(terminal, "There is no model " + name + "; there are:");
         }
-        say(
+        println(
                 terminal,
                 models.stream()
-                        .map(model -> line(model, conversation.model()))
+                        .map(model -> formatModel(model, conversation.model()))
                         .collect(Collectors.joining("\n")));
     }
 
@@ -154,18 +161,18 @@ public final class ChatLoop {
         return name.equals(model.id()) || name.equalsIgnoreCase(model.name());
     }
 
-    private static String line(ModelInfo model, String chosen) {
-        return (isNamed(model, chosen) ? "* " : "  ")
+    private static String formatModel(ModelInfo model, String current) {
+        return (isNamed(model, current) ? "* " : "  ")
                 + model.name()
                 + (model.ready() ? "" : " (not ready: " + model.explanation() + ")");
     }
 
-    private static void show(Terminal terminal, String text) {
+    private static void print(Terminal terminal, String text) {
         terminal.writer().print(text);
         terminal.flush();
     }
 
-    private static void say(Terminal terminal, String line) {
+    private static void println(Terminal terminal, String line) {
         terminal.writer().println(line);
         terminal.flush();
     }

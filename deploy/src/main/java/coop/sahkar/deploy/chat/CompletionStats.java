@@ -7,40 +7,40 @@ import coop.sahkar.proto.RouteStage;
 import java.util.Locale;
 import java.util.stream.Collectors;
 
-/** What an answer took, in a line or two. */
+/** Formats the usage and timings of a completion for the terminal. */
 public final class CompletionStats {
     private CompletionStats() {}
 
-    /** Tokens, speed, time to the first token, and the workers that answered. */
-    public static String of(Completion answer) {
+    /** Formats token counts, throughput, time to first token and the workers of the route. */
+    public static String format(Completion completion) {
         String route =
-                answer.answering().route().stream()
-                        .map(CompletionStats::stage)
+                completion.answering().route().stream()
+                        .map(CompletionStats::formatStage)
                         .collect(Collectors.joining(" > "));
         return String.format(
                 Locale.ROOT,
                 "%s%d tokens in, %d out, %.1f tokens/s, first after %d ms%s%s",
-                answer.usage().estimated() ? "about " : "",
-                answer.usage().promptTokens(),
-                answer.usage().completionTokens(),
-                answer.tokensPerSecond(),
-                answer.timings().firstToken().toMillis(),
+                completion.usage().estimated() ? "about " : "",
+                completion.usage().promptTokens(),
+                completion.usage().completionTokens(),
+                completion.tokensPerSecond(),
+                completion.timings().firstToken().toMillis(),
                 route.isEmpty() ? "" : "\nthrough " + route,
-                answeredBy(answer));
+                formatProviders(completion));
     }
 
-    /** Who answered instead of the pool, or went on after it. */
-    private static String answeredBy(Completion answer) {
-        if (answer.tried().isEmpty() && !answer.continued()) {
+    /** Names the providers if a fallback served or continued the completion; empty otherwise. */
+    private static String formatProviders(Completion completion) {
+        if (completion.tried().isEmpty() && !completion.continued()) {
             return "";
         }
         return "\nanswered by "
-                + answer.parts().stream()
+                + completion.parts().stream()
                         .map(Part::provider)
                         .collect(Collectors.joining(", then "));
     }
 
-    private static String stage(RouteStage stage) {
+    private static String formatStage(RouteStage stage) {
         return stage.workerId() + " (blocks " + HumanFormat.blocks(stage.span()) + ")";
     }
 }

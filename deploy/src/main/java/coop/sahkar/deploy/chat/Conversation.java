@@ -13,18 +13,23 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** A conversation with a model: what was said, and how to go on. */
+/**
+ * A multi-turn chat with a model: the message history, the system prompt and the generation
+ * options.
+ */
 public final class Conversation {
     private final InferenceClient client;
     private final GenerationOptions options;
-    private final List<ChatMessage> turns = new ArrayList<>();
+    private final List<ChatMessage> history = new ArrayList<>();
     private String model;
     private String system;
-    private @Nullable Completion last;
-    private volatile @Nullable TokenStream running;
+    private @Nullable Completion lastCompletion;
+    private volatile @Nullable TokenStream activeStream;
 
     /**
-     * @param system instructions ahead of the conversation; empty for none
+     * Creates an empty conversation.
+     *
+     * @param system the system prompt; empty for none
      */
     public Conversation(
             InferenceClient client, String model, String system, GenerationOptions options) {
@@ -35,58 +40,58 @@ public final class Conversation {
     }
 
     /**
-     * Asks, and passes the answer on as it comes. What failed is not kept as part of the
-     * conversation; of a cancelled answer, what came is.
+     * Sends a user message and streams the reply to {@code onText}. A failed turn is not added to
+     * the history; a cancelled turn is added with its partial reply.
      *
-     * @throws InferenceException if the answer cannot be completed
+     * @throws InferenceException if the generation does not complete
      */
-    public Completion ask(String question, Consumer<String> shown) {
+    public Completion ask(String question, Consumer<String> onText) {
         List<ChatMessage> messages = new ArrayList<>();
         if (!system.isBlank()) {
             messages.add(ChatMessage.system(system));
         }
-        messages.addAll(turns);
+        messages.addAll(history);
         messages.add(ChatMessage.user(question));
         InferenceRequest request = InferenceRequest.chat(model, messages).with(options);
         try (TokenStream stream = client.stream(request)) {
-            running = stream;
+            activeStream = stream;
             try {
                 while (stream.hasNext()) {
-                    shown.accept(stream.next().text());
+                    onText.accept(stream.next().text());
                 }
-            } catch (InferenceException.Cancelled stopped) {
-                keep(question, stream.textSoFar());
-                throw stopped;
+            } catch (InferenceException.Cancelled cancelled) {
+                appendTurn(question, stream.textSoFar());
+                throw cancelled;
             } finally {
-                running = null;
+                activeStream = null;
             }
             Completion completion = stream.completion();
-            keep(question, completion.text());
-            last = completion;
+            appendTurn(question, completion.text());
+            lastCompletion = completion;
             return completion;
         }
     }
 
-    /** Stops the answer that is coming, if one is; from any thread. */
-    public void stop() {
-        TokenStream stream = running;
+    /** Cancels the current generation, if any. May be called from any thread. */
+    public void cancel() {
+        TokenStream stream = activeStream;
         if (stream != null) {
             stream.cancel();
         }
     }
 
-    private void keep(String question, String answer) {
-        turns.add(ChatMessage.user(question));
-        turns.add(ChatMessage.assistant(answer));
+    private void appendTurn(String question, String reply) {
+        history.add(ChatMessage.user(question));
+        history.add(ChatMessage.assistant(reply));
     }
 
-    /** Begins anew under other instructions; empty for none. */
-    public void system(String text) {
+    /** Replaces the system prompt (empty for none) and clears the history. */
+    public void setSystemPrompt(String text) {
         system = text;
-        turns.clear();
+        history.clear();
     }
 
-    /** Goes on with another model. */
+    /** Switches the model and keeps the history. */
     public void model(String name) {
         model = name;
     }
@@ -99,8 +104,8 @@ public final class Conversation {
         return client;
     }
 
-    /** The last complete answer. */
-    public Optional<Completion> last() {
-        return Optional.ofNullable(last);
+    /** The most recent successful completion. */
+    public Optional<Completion> lastCompletion() {
+        return Optional.ofNullable(lastCompletion);
     }
 }

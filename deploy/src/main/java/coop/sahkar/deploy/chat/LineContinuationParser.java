@@ -5,7 +5,9 @@ import org.jline.reader.EOFError;
 import org.jline.reader.ParsedLine;
 import org.jline.reader.Parser;
 
-/** Takes a line as it is typed; one that ends with a backslash goes on in the next. */
+/**
+ * A JLine parser that accepts input verbatim; a trailing backslash continues it on the next line.
+ */
 final class LineContinuationParser implements Parser {
 
     @Override
@@ -16,9 +18,9 @@ final class LineContinuationParser implements Parser {
         return new UnsplitLine(line, cursor);
     }
 
-    /** What was typed, without the backslashes that joined its lines. */
-    static String joined(String typed) {
-        return typed.replace("\\\n", "\n");
+    /** Removes the continuation backslashes from multi-line input. */
+    static String joinLines(String input) {
+        return input.replace("\\\n", "\n");
     }
 
     private record UnsplitLine(String line, int cursor) implements ParsedLine {

@@ -1,4 +1,4 @@
-/** The conversation in a terminal: reading lines, streaming answers, the slash commands. */
+/** The interactive terminal chat: line editing, streamed replies and slash commands. */
 @NullMarked
 package coop.sahkar.deploy.chat;
 

@@ -17,60 +17,61 @@ import javax.net.ssl.X509TrustManager;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What is found at an address where no coordinator could be asked, so that it can be named. */
+/** The result of probing an address where a coordinator was expected, used for error messages. */
 enum AddressProbe {
-    /** The name belongs to no machine. */
-    NO_SUCH_MACHINE,
-    /** The machine says that nothing listens there. */
-    NOTHING_LISTENS,
-    /** Nothing is heard of the machine. */
-    SILENCE,
-    /** A coordinator that speaks encrypted. */
-    ENCRYPTED,
-    /** A coordinator that speaks in the open. */
-    OPEN,
-    /** A coordinator in the open that is not ready: it reaches no majority of the others. */
-    OPEN_WITHOUT_MAJORITY,
-    /** Something else. */
-    STRANGER;
+    /** The host name does not resolve. */
+    UNKNOWN_HOST,
+    /** Nothing listens on the port. */
+    CONNECTION_REFUSED,
+    /** The connection timed out or the host is unreachable. */
+    NO_RESPONSE,
+    /** A coordinator that uses TLS. */
+    TLS,
+    /** A plaintext coordinator. */
+    PLAINTEXT,
+    /** A plaintext coordinator that is not ready, because it cannot reach a majority. */
+    PLAINTEXT_NO_QUORUM,
+    /** Something other than a coordinator listens on the port. */
+    OTHER_SERVICE;
 
     private static final Logger LOG = LoggerFactory.getLogger(AddressProbe.class);
-    private static final int PATIENCE_MILLIS = 2_000;
-    private static final int MOST_BYTES = 12;
+    private static final int TIMEOUT_MILLIS = 2_000;
+    private static final int STATUS_LINE_BYTES = 12;
 
-    /** Looks; tells nobody anything but that somebody looks. */
-    static AddressProbe at(CoordinatorAddress address) {
-        return at(address, Time.system());
+    /** Probes the address without sending credentials or user data. */
+    static AddressProbe probe(CoordinatorAddress address) {
+        return probe(address, Time.system());
     }
 
     /**
-     * Like {@link #at(CoordinatorAddress)}, with timeouts stretched by the factor of {@code time}.
+     * Like {@link #probe(CoordinatorAddress)}, with timeouts stretched by the factor of {@code
+     * time}.
      */
-    static AddressProbe at(CoordinatorAddress address, Time time) {
-        try (Socket socket = connected(address, time)) {
-            Optional<String> said = ask(socket, address);
-            if (said.isPresent()) {
-                return said.get().endsWith(" 503") ? OPEN_WITHOUT_MAJORITY : OPEN;
+    static AddressProbe probe(CoordinatorAddress address, Time time) {
+        try (Socket socket = connect(address, time)) {
+            Optional<String> statusLine = requestHealth(socket, address);
+            if (statusLine.isPresent()) {
+                return statusLine.get().endsWith(" 503") ? PLAINTEXT_NO_QUORUM : PLAINTEXT;
             }
         } catch (ConnectException e) {
-            return NOTHING_LISTENS;
+            return CONNECTION_REFUSED;
         } catch (java.net.UnknownHostException e) {
-            return NO_SUCH_MACHINE;
+            return UNKNOWN_HOST;
         } catch (IOException e) {
-            return SILENCE;
+            return NO_RESPONSE;
         }
-        return encrypted(address, time) ? ENCRYPTED : STRANGER;
+        return presentsCertificate(address, time) ? TLS : OTHER_SERVICE;
     }
 
-    private static Socket connected(CoordinatorAddress address, Time time) throws IOException {
-        InetSocketAddress to = new InetSocketAddress(address.host(), address.port());
-        if (to.isUnresolved()) {
+    private static Socket connect(CoordinatorAddress address, Time time) throws IOException {
+        InetSocketAddress target = new InetSocketAddress(address.host(), address.port());
+        if (target.isUnresolved()) {
             throw new java.net.UnknownHostException(address.host());
         }
         Socket socket = new Socket();
         try {
-            int timeoutMillis = Math.toIntExact(time.stretch(PATIENCE_MILLIS));
-            socket.connect(to, timeoutMillis);
+            int timeoutMillis = Math.toIntExact(time.stretch(TIMEOUT_MILLIS));
+            socket.connect(target, timeoutMillis);
             socket.setSoTimeout(timeoutMillis);
             return socket;
         } catch (IOException e) {
@@ -79,26 +80,32 @@ enum AddressProbe {
         }
     }
 
-    /** Protocol and status, such as {@code HTTP/1.1 200}; empty if that is not what is spoken. */
-    private static Optional<String> ask(Socket socket, CoordinatorAddress address) {
+    /**
+     * Returns the start of the status line, such as {@code HTTP/1.1 200}; empty if the server does
+     * not speak HTTP.
+     */
+    private static Optional<String> requestHealth(Socket socket, CoordinatorAddress address) {
         try {
-            String question = "GET /health/ready HTTP/1.1\r\nHost: %s\r\n\r\n".formatted(address);
-            socket.getOutputStream().write(question.getBytes(StandardCharsets.US_ASCII));
-            byte[] begin = socket.getInputStream().readNBytes(MOST_BYTES);
-            String said = new String(begin, StandardCharsets.ISO_8859_1);
-            return said.startsWith("HTTP/1.") ? Optional.of(said) : Optional.empty();
+            String request = "GET /health/ready HTTP/1.1\r\nHost: %s\r\n\r\n".formatted(address);
+            socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
+            byte[] prefix = socket.getInputStream().readNBytes(STATUS_LINE_BYTES);
+            String statusLine = new String(prefix, StandardCharsets.ISO_8859_1);
+            return statusLine.startsWith("HTTP/1.") ? Optional.of(statusLine) : Optional.empty();
         } catch (IOException e) {
             LOG.debug("{} does not speak HTTP in the open", address, e);
             return Optional.empty();
         }
     }
 
-    /** Whether a certificate is shown, whosever it is: nothing is said to who shows it. */
-    private static boolean encrypted(CoordinatorAddress address, Time time) {
-        CertificateDetector seen = new CertificateDetector();
-        try (Socket socket = connected(address, time)) {
+    /**
+     * True if the server presents any TLS certificate. The handshake is aborted before data is
+     * sent.
+     */
+    private static boolean presentsCertificate(CoordinatorAddress address, Time time) {
+        CertificateDetector detector = new CertificateDetector();
+        try (Socket socket = connect(address, time)) {
             SSLContext context = SSLContext.getInstance("TLS");
-            context.init(null, new TrustManager[] {seen}, null);
+            context.init(null, new TrustManager[] {detector}, null);
             try (SSLSocket tls =
                     (SSLSocket)
                             context.getSocketFactory()
@@ -108,12 +115,14 @@ enum AddressProbe {
         } catch (IOException | GeneralSecurityException e) {
             LOG.debug("{} ends the handshake", address, e);
         }
-        return seen.certificate;
+        return detector.sawCertificate;
     }
 
-    /** Takes note that there is a certificate, and trusts none. */
+    /**
+     * A trust manager that records whether a certificate was presented, and rejects all of them.
+     */
     private static final class CertificateDetector implements X509TrustManager {
-        private boolean certificate;
+        private boolean sawCertificate;
 
         @Override
         public void checkClientTrusted(X509Certificate[] chain, String type)
@@ -124,7 +133,7 @@ enum AddressProbe {
         @Override
         public void checkServerTrusted(X509Certificate[] chain, String type)
                 throws java.security.cert.CertificateException {
-            certificate = true;
+            sawCertificate = true;
             throw new java.security.cert.CertificateException("seen, and that is enough");
         }
 

@@ -4,20 +4,23 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Runs the commands that are soon over once each, in one process, as people run them. A JVM that
- * writes down what it loads for all of them lets each start sooner. Nothing here speaks encrypted:
- * that takes classes of a signed jar, which no record holds, and each command would begin by
- * checking the signatures.
+ * Runs each short-lived command once in a single JVM, as the training run for the AOT cache that
+ * speeds up their startup.
+ *
+ * <p>It avoids TLS: that needs classes from a signed jar, which the AOT cache cannot hold, so every
+ * command would start by verifying the signatures.
  */
 final class AotTrainingRun {
-    private static final String QUESTION = "What is a worker?";
+    private static final String PROMPT = "What is a worker?";
 
     private final String coordinator;
     private final Map<String, String> environment;
 
     /**
-     * @param coordinator of a pool on this machine that serves a model, host:port
-     * @param environment as the commands see it
+     * Creates the run.
+     *
+     * @param coordinator host:port of a local pool that serves a model
+     * @param environment the environment variables passed to the commands
      */
     AotTrainingRun(String coordinator, Map<String, String> environment) {
         this.coordinator = coordinator;
@@ -25,29 +28,29 @@ final class AotTrainingRun {
     }
 
     /**
-     * Runs them all.
+     * Runs all commands.
      *
-     * @throws CommandFailure which names the first one that failed
+     * @throws CommandFailure naming the first command that failed
      */
     void run() {
-        must("version");
-        must("--help");
-        must("status", "--help");
-        for (String shown : List.of("status", "models", "workers", "ledger", "usage")) {
-            must(shown, "-c", coordinator);
+        runOrFail("version");
+        runOrFail("--help");
+        runOrFail("status", "--help");
+        for (String command : List.of("status", "models", "workers", "ledger", "usage")) {
+            runOrFail(command, "-c", coordinator);
         }
-        must("coordinator", "status", "-c", coordinator);
-        must("status", "--json", "-c", coordinator);
-        must("chat", "-c", coordinator, "--temperature", "0", QUESTION);
-        must("complete", "-c", coordinator, "--max-tokens", "4", QUESTION);
-        // These have no right here, and show how failures are told.
-        for (String refused : List.of("keys", "policy", "vote")) {
-            may(refused, "-c", coordinator);
+        runOrFail("coordinator", "status", "-c", coordinator);
+        runOrFail("status", "--json", "-c", coordinator);
+        runOrFail("chat", "-c", coordinator, "--temperature", "0", PROMPT);
+        runOrFail("complete", "-c", coordinator, "--max-tokens", "4", PROMPT);
+        // These commands are not authorized here, so they exercise error reporting.
+        for (String command : List.of("keys", "policy", "vote")) {
+            runCommand(command, "-c", coordinator);
         }
     }
 
-    private void must(String... command) {
-        int exitCode = may(command);
+    private void runOrFail(String... command) {
+        int exitCode = runCommand(command);
         if (exitCode != ExitCode.OK) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -56,7 +59,7 @@ final class AotTrainingRun {
         }
     }
 
-    private int may(String... command) {
+    private int runCommand(String... command) {
         return Sahkar.run(command, environment);
     }
 }

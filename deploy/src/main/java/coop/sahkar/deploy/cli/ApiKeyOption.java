@@ -2,7 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import picocli.CommandLine.Option;
 
-/** Who asks. */
+/** The {@code --key} option: the caller's API key. */
 final class ApiKeyOption {
     @Option(
             names = {"--key", "--api-key"},
@@ -12,8 +12,8 @@ final class ApiKeyOption {
             })
     private String key = "";
 
-    /** The key that was given; empty for none. */
-    String text() {
+    /** The API key; empty for none. */
+    String value() {
         return key.strip();
     }
 }

@@ -37,7 +37,8 @@ final class BackupCommand extends Subcommand {
     @Override
     public Integer call() {
         byte[] content =
-                pool.first(stub -> gather(stub.backup(BackupRequest.getDefaultInstance())));
+                pool.callFirst(
+                        stub -> concatenate(stub.backup(BackupRequest.getDefaultInstance())));
         try {
             PoolBackup.read(content);
         } catch (LogFormatException e) {
@@ -58,9 +59,9 @@ final class BackupCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private static byte[] gather(Iterator<BackupPart> parts) {
-        ByteArrayOutputStream all = new ByteArrayOutputStream();
-        parts.forEachRemaining(part -> all.writeBytes(part.getBytes().toByteArray()));
-        return all.toByteArray();
+    private static byte[] concatenate(Iterator<BackupPart> parts) {
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+        parts.forEachRemaining(part -> bytes.writeBytes(part.getBytes().toByteArray()));
+        return bytes.toByteArray();
     }
 }

@@ -70,8 +70,8 @@ final class BenchCommand extends Subcommand {
     private static final String BUNDLED_FILE = "models/sahkar-tiny/sahkar-tiny-Q8_0.gguf";
     private static final int PROMPT_TOKENS = 512;
     private static final int TOKENS = 64;
-    private static final int FEW_TOKENS = 16;
-    private static final int MOST_STAGES = 64;
+    private static final int MIN_TOKENS = 16;
+    private static final int MAX_STAGES = 64;
     private static final int POOL_WORKERS = 10_000;
     private static final int POOL_MODELS = 100;
     private static final int POOL_CHANGES = 500;
@@ -182,33 +182,33 @@ final class BenchCommand extends Subcommand {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
-        check();
-        if (gateway.wanted()) {
-            return gatewayUnderLoad();
+        validate();
+        if (gateway.enabled()) {
+            return benchGateway();
         }
         if (planner) {
-            return plans();
+            return benchPlanner();
         }
-        if (log.wanted()) {
-            return logUnderLoad();
+        if (log.enabled()) {
+            return benchLog();
         }
-        if (drafts.wanted()) {
-            return answersWithDrafts();
+        if (drafts.enabled()) {
+            return benchDrafts();
         }
-        if (rounding.wanted()) {
+        if (rounding.enabled()) {
             for (String model : models(BUNDLED)) {
                 measureRounding(model);
             }
             return ExitCode.OK;
         }
-        if (shared.wanted()) {
-            return chatsThatBeginAlike();
+        if (shared.enabled()) {
+            return benchSharedPrefix();
         }
-        if (served.wanted()) {
-            return besideOtherServers();
+        if (served.enabled()) {
+            return benchServers();
         }
-        if (turns.wanted()) {
-            return secondTurns();
+        if (turns.enabled()) {
+            return benchSecondTurns();
         }
         List<BenchReport> reports = new ArrayList<>();
         for (String model : models("160M")) {
@@ -223,12 +223,12 @@ final class BenchCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    /** What is measured, one after the other: shapes, or the name of the file. */
-    private List<String> models(String usual) {
+    /** The models to measure, in order: shape names, or the name of the model file. */
+    private List<String> models(String defaultValue) {
         if (file != null) {
             return List.of(String.valueOf(file.getFileName()));
         }
-        return shapes.isEmpty() ? List.of(usual) : shapes;
+        return shapes.isEmpty() ? List.of(defaultValue) : shapes;
     }
 
     private void writeJson(Object values) throws IOException {
@@ -244,8 +244,8 @@ final class BenchCommand extends Subcommand {
         }
     }
 
-    private int gatewayUnderLoad() throws IOException, InterruptedException {
-        GatewayReport figures = gateway.measure(orElse(tokens, TOKENS), this::step);
+    private int benchGateway() throws IOException, InterruptedException {
+        GatewayReport figures = gateway.measure(orElse(tokens, TOKENS), this::reportStep);
         writeJson(figures);
         if (!"-".equals(json)) {
             out().print(figures.table());
@@ -254,12 +254,12 @@ final class BenchCommand extends Subcommand {
         return figures.faults().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private int answersWithDrafts() throws IOException, InterruptedException {
-        DraftBenchOptions.Workload asked =
+    private int benchDrafts() throws IOException, InterruptedException {
+        DraftBenchOptions.Workload workload =
                 new DraftBenchOptions.Workload(
                         drafts.draftModel(file == null), tokens, delayMillis, rounds);
         Map<String, DraftBench.Result> results =
-                drafts.measure(meaningful(), crew(), asked, this::step);
+                drafts.measure(trainedModel(), workerConfig(), workload, this::reportStep);
         writeJson(results);
         if (!"-".equals(json)) {
             out().print(DraftBenchOptions.table(results));
@@ -268,11 +268,11 @@ final class BenchCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private int chatsThatBeginAlike() throws IOException, InterruptedException {
-        Path model = meaningful();
-        int tokensShared = orElse(promptTokens, PROMPT_TOKENS / 2);
+    private int benchSharedPrefix() throws IOException, InterruptedException {
+        Path model = trainedModel();
+        int sharedTokens = orElse(promptTokens, PROMPT_TOKENS / 2);
         Map<String, SharedPrefixBench.Result> figures =
-                shared.measure(model, crew(), tokensShared, served, this::step);
+                shared.measure(model, workerConfig(), sharedTokens, served, this::reportStep);
         writeJson(figures);
         if (!"-".equals(json)) {
             out().print(SharedPrefixBenchOptions.table(figures));
@@ -281,17 +281,17 @@ final class BenchCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private int besideOtherServers() throws IOException, InterruptedException {
+    private int benchServers() throws IOException, InterruptedException {
         Map<String, HttpServerBench.Result> figures =
                 served.measure(
-                        meaningful(),
-                        crew(),
+                        trainedModel(),
+                        workerConfig(),
                         new ServerComparisonOptions.Workload(
                                 orElse(promptTokens, PROMPT_TOKENS / 2),
                                 orElse(tokens, TOKENS),
                                 sessions,
                                 rounds),
-                        this::step);
+                        this::reportStep);
         writeJson(figures);
         if (!"-".equals(json)) {
             out().print(ServerComparisonOptions.table(figures));
@@ -300,13 +300,13 @@ final class BenchCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    /** A model whose words mean something. */
-    private Path meaningful() {
+    /** A model with trained weights: the given file or the bundled one. */
+    private Path trainedModel() {
         return file == null ? SahkarHome.folder().resolve(BUNDLED_FILE) : file;
     }
 
-    private int logUnderLoad() throws IOException {
-        LogReport figures = log.measure(this::step);
+    private int benchLog() throws IOException {
+        LogReport figures = log.measure(this::reportStep);
         writeJson(figures);
         if (!"-".equals(json)) {
             out().print(figures.table());
@@ -315,8 +315,8 @@ final class BenchCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private int plans() throws IOException {
-        step("planning for %,d workers and %d models".formatted(POOL_WORKERS, POOL_MODELS));
+    private int benchPlanner() throws IOException {
+        reportStep("planning for %,d workers and %d models".formatted(POOL_WORKERS, POOL_MODELS));
         PlannerBench.Result result =
                 PlannerBench.run(POOL_WORKERS, POOL_MODELS, POOL_CHANGES, POOL_REPLACED, 1);
         writeJson(result);
@@ -335,12 +335,12 @@ final class BenchCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private void check() {
-        served.check();
-        drafts.check(file != null);
-        if (stages < 1 || stages > MOST_STAGES) {
+    private void validate() {
+        served.validate();
+        drafts.validate(file != null);
+        if (stages < 1 || stages > MAX_STAGES) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "--stages takes a number from 1 to " + MOST_STAGES + ".");
+                    ExitCode.USAGE, "--stages takes a number from 1 to " + MAX_STAGES + ".");
         }
         if (delayMillis < 0) {
             throw new CommandFailure(ExitCode.USAGE, "--delay takes milliseconds, 0 or more.");
@@ -357,7 +357,7 @@ final class BenchCommand extends Subcommand {
         if (file != null && !shapes.isEmpty()) {
             throw new CommandFailure(ExitCode.USAGE, "--model and --shape are mutually exclusive.");
         }
-        ModelFile.check(file);
+        ModelFile.requireReadable(file);
         for (String shape : shapes) {
             if (!RandomModel.presets().contains(shape)) {
                 throw new CommandFailure(
@@ -369,22 +369,22 @@ final class BenchCommand extends Subcommand {
     }
 
     /**
-     * How many tokens go through a model in good time.
+     * Scales a token count down for a large model, so that the run ends in reasonable time.
      *
-     * @param usual as many as that at most
-     * @param bytes of weights that may be gone through for them
+     * @param defaultValue the maximum
+     * @param bytes the budget of weight bytes to read for all tokens
      */
-    private int fitting(int usual, long bytes) throws IOException {
+    private int scaledTokens(int defaultValue, long bytes) throws IOException {
         return file == null
-                ? usual
-                : Math.clamp(bytes / Math.max(1, Files.size(file)), FEW_TOKENS, usual);
+                ? defaultValue
+                : Math.clamp(bytes / Math.max(1, Files.size(file)), MIN_TOKENS, defaultValue);
     }
 
-    private static int orElse(@Nullable Integer asked, int usual) {
-        return asked == null ? usual : asked;
+    private static int orElse(@Nullable Integer value, int defaultValue) {
+        return value == null ? defaultValue : value;
     }
 
-    private TensorType stored() {
+    private TensorType tensorType() {
         return TensorType.ofName(type)
                 .filter(RandomModel.TYPES::contains)
                 .orElseThrow(() ->
@@ -393,29 +393,33 @@ final class BenchCommand extends Subcommand {
                                 "--type takes %s, not '%s'.".formatted(RandomModel.TYPES, type)));
     }
 
-    private int secondTurns() throws IOException, InterruptedException {
+    private int benchSecondTurns() throws IOException, InterruptedException {
         for (String model : models(BUNDLED)) {
             int prompt = orElse(promptTokens, PROMPT_TOKENS);
             out().print(
                             TurnsBenchOptions.measure(
-                                    model, pool -> serve(pool, model), prompt, rounds, this::step));
+                                    model,
+                                    pool -> serve(pool, model),
+                                    prompt,
+                                    rounds,
+                                    this::reportStep));
             out().flush();
         }
         return ExitCode.OK;
     }
 
-    /** Starts the workers of a chain. */
+    /** Starts the workers and publishes the model. */
     private Path serve(DemoPool pool, String shape) throws IOException, InterruptedException {
         Path model = model(pool, shape);
-        pool.serve(SahkarHome.launcher(), model, crew(), stages, this::step);
+        pool.serve(SahkarHome.launcher(), model, workerConfig(), stages, this::reportStep);
         return model;
     }
 
-    private DemoPool.WorkerConfig crew() {
+    private DemoPool.WorkerConfig workerConfig() {
         return new DemoPool.WorkerConfig(stages, threads, 0, delayMillis > 0, llama);
     }
 
-    /** The named model, the bundled one, or one of random weights. */
+    /** The given model, the bundled one, or a newly written one with random weights. */
     private Path model(DemoPool pool, String shape) throws IOException, InterruptedException {
         if (file != null) {
             return file;
@@ -423,10 +427,10 @@ final class BenchCommand extends Subcommand {
         if (shape.equals(BUNDLED)) {
             return SahkarHome.folder().resolve(BUNDLED_FILE);
         }
-        TensorType stored = stored();
-        Path model = pool.folder().resolve("random-%s-%s.gguf".formatted(shape, stored));
-        step("writing a model of shape " + shape);
-        RandomModel.preset(shape, stored, 1).write(model, ProgressListener.NONE);
+        TensorType tensorType = tensorType();
+        Path model = pool.folder().resolve("random-%s-%s.gguf".formatted(shape, tensorType));
+        reportStep("writing a model of shape " + shape);
+        RandomModel.preset(shape, tensorType, 1).write(model, ProgressListener.NONE);
         return model;
     }
 
@@ -436,21 +440,24 @@ final class BenchCommand extends Subcommand {
                         shape,
                         stages,
                         threads,
-                        orElse(promptTokens, fitting(PROMPT_TOKENS, BenchPlan.PROMPT_BYTES)),
-                        orElse(tokens, fitting(TOKENS, BenchPlan.ANSWER_BYTES)),
+                        orElse(
+                                promptTokens,
+                                scaledTokens(PROMPT_TOKENS, BenchPlan.PREFILL_BUDGET_BYTES)),
+                        orElse(tokens, scaledTokens(TOKENS, BenchPlan.DECODE_BUDGET_BYTES)),
                         sessions,
                         delayMillis,
                         rounds);
         try (ResourceScope lifetime = new ResourceScope()) {
-            // A prompt that was said before is to be computed again, as llama.cpp does here.
+            // Disable the prefix cache: the llama.cpp baseline recomputes repeated prompts too.
             Policy policy =
-                    Policy.DEFAULT.withKvPositions(plan.kvPositions()).withRestingSessions(0);
+                    Policy.DEFAULT.withKvPositions(plan.kvPositions()).withPrefixCacheMillis(0);
             DemoPool pool = lifetime.add(DemoPool.start(policy));
-            // First, so that a folder without one is said at once.
+            // Load it first, to fail fast if the folder has no library.
             LlamaLibrary library = library(pool);
             Path model = serve(pool, shape);
             InferenceClient client = lifetime.add(pool.client());
-            return new ChainBench(plan, library, model, sizes(model), this::step).run(pool, client);
+            return new ChainBench(plan, library, model, sizes(model), this::reportStep)
+                    .run(pool, client);
         } catch (DemoException | BenchException | StageException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
@@ -464,9 +471,11 @@ final class BenchCommand extends Subcommand {
 
     private void measureRounding(String shape) throws IOException, InterruptedException {
         try (ResourceScope lifetime = new ResourceScope()) {
-            DemoPool pool = lifetime.add(DemoPool.start(Policy.DEFAULT)); // for its folder
+            DemoPool pool =
+                    lifetime.add(
+                            DemoPool.start(Policy.DEFAULT)); // Only its temporary folder is used.
             Path model = model(pool, shape);
-            step("computing answers twice");
+            reportStep("computing answers twice");
             RoundingBench.Result figures =
                     RoundingBench.measure(library(pool), model, threads, orElse(tokens, TOKENS));
             out().println(RoundingBenchOptions.table(shape, figures));
@@ -477,12 +486,12 @@ final class BenchCommand extends Subcommand {
     }
 
     private static ModelSizes sizes(Path model) throws IOException {
-        try (GgufFile described = GgufFile.open(model)) {
-            return ModelSizes.of(described);
+        try (GgufFile gguf = GgufFile.open(model)) {
+            return ModelSizes.of(gguf);
         }
     }
 
-    private void step(String what) {
-        note("bench: " + what + " ...");
+    private void reportStep(String message) {
+        note("bench: " + message + " ...");
     }
 }

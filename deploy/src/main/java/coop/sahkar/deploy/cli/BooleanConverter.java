@@ -3,15 +3,13 @@ package coop.sahkar.deploy.cli;
 import coop.sahkar.governance.SettingParser;
 import picocli.CommandLine.TypeConversionException;
 
-/**
- * Whether an option is set that takes no value on the command line, as people write it elsewhere.
- */
+/** Parses the value of a boolean flag that is set in the environment or the settings file. */
 final class BooleanConverter {
     private BooleanConverter() {}
 
-    static boolean read(String written) {
-        return SettingParser.yesOrNo(written)
-                .orElseThrow(() ->
-                        new TypeConversionException("'" + written + "' is neither yes nor no"));
+    static boolean parse(String text) {
+        return SettingParser.parseBoolean(text)
+                .orElseThrow(
+                        () -> new TypeConversionException("'" + text + "' is neither yes nor no"));
     }
 }

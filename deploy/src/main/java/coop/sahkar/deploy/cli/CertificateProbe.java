@@ -21,9 +21,9 @@ final class CertificateProbe {
     private CertificateProbe() {}
 
     /** True if either side rejects the other's certificate. */
-    static boolean isRejected(CoordinatorAddress at, Transport transport, Time time) {
+    static boolean isRejected(CoordinatorAddress address, Transport transport, Time time) {
         for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-            ManagedChannel channel = transport.to(at.toString(), PeerRule.COORDINATOR).build();
+            ManagedChannel channel = transport.to(address.toString(), PeerRule.COORDINATOR).build();
             try {
                 var _ =
                         PoolGrpc.newBlockingStub(channel)
@@ -35,7 +35,7 @@ final class CertificateProbe {
                 if (TlsFailures.isCertificateRejection(e)) {
                     return true;
                 }
-                if (!ConnectionDiagnosis.by(e)) {
+                if (!ConnectionDiagnosis.isUnavailable(e)) {
                     return false;
                 }
             } finally {

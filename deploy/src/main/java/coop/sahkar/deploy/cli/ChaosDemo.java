@@ -20,11 +20,11 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * {@code sahkar demo --chaos}: answers that outlive their workers, for people to watch. When it is
- * closed, by Ctrl-C too, it tells the pauses.
+ * Runs {@code sahkar demo --chaos}: kills a worker during each generation and shows that the text
+ * continues. Prints the pause statistics on close, including on Ctrl-C.
  */
 final class ChaosDemo implements AutoCloseable {
-    private static final List<String> QUESTIONS =
+    private static final List<String> PROMPTS =
             List.of(
                     "Tell me a story.",
                     "What is a worker?",
@@ -36,17 +36,19 @@ final class ChaosDemo implements AutoCloseable {
     private final PrintWriter out;
     private final Consumer<String> note;
     private final Map<Victim, List<Long>> pauses = new EnumMap<>(Victim.class); // guarded by this
-    private int answers;
-    private int killed;
-    private int same;
-    private int otherWords;
+    private int completions;
+    private int kills;
+    private int identical;
+    private int diverged;
     private int wrong;
-    private int broken;
+    private int aborted;
     private boolean closed; // guarded by this
 
     /**
-     * @param out where answers go
-     * @param note where everything else goes, a line at a time
+     * Creates the demo.
+     *
+     * @param out receives the generated text
+     * @param note receives all other output, one line per call
      */
     ChaosDemo(ChaosRunner chaos, PrintWriter out, Consumer<String> note) {
         this.chaos = chaos;
@@ -55,97 +57,97 @@ final class ChaosDemo implements AutoCloseable {
     }
 
     /**
-     * Shows it.
+     * Runs the demo.
      *
-     * @param question empty: one after the other
-     * @param rounds how often a worker is killed
+     * @param prompt the prompt; empty to cycle through the built-in prompts
+     * @param rounds the number of workers to kill
      * @return the exit code
      */
-    int run(String question, int rounds) throws InterruptedException {
+    int run(String prompt, int rounds) throws InterruptedException {
         Victim[] victims = Victim.values();
         for (int round = 0; round < rounds; round++) {
-            String asked = question.isEmpty() ? QUESTIONS.get(round % QUESTIONS.size()) : question;
-            round(asked, victims[round % victims.length]);
+            String roundPrompt = prompt.isEmpty() ? PROMPTS.get(round % PROMPTS.size()) : prompt;
+            runRound(roundPrompt, victims[round % victims.length]);
         }
-        return wrong + broken == 0 ? ExitCode.OK : ExitCode.FAILED;
+        return wrong + aborted == 0 ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private void round(String question, Victim victim) throws InterruptedException {
-        Trial calm = chaos.undisturbed(question);
-        say("");
-        say("> " + question);
-        TerminalListener screen = new TerminalListener();
-        Optional<Trial> heard = hear(question, victim, calm, screen);
-        answers++;
-        if (!screen.killed.isEmpty()) {
-            killed++;
-            say("  starting %s again ...".formatted(screen.killed));
-            chaos.revive(screen.killed);
+    private void runRound(String prompt, Victim victim) throws InterruptedException {
+        Trial baseline = chaos.baseline(prompt);
+        printStatus("");
+        printStatus("> " + prompt);
+        TerminalListener listener = new TerminalListener();
+        Optional<Trial> result = generateWithKill(prompt, victim, baseline, listener);
+        completions++;
+        if (!listener.killedWorker.isEmpty()) {
+            kills++;
+            printStatus("  starting %s again ...".formatted(listener.killedWorker));
+            chaos.restart(listener.killedWorker);
         }
-        heard.ifPresent(ordeal -> judge(question, calm, ordeal));
-        say(summary());
+        result.ifPresent(trial -> compareWithBaseline(prompt, baseline, trial));
+        printStatus(summary());
     }
 
-    private Optional<Trial> hear(
-            String question, Victim victim, Trial calm, TerminalListener screen) {
+    private Optional<Trial> generateWithKill(
+            String prompt, Victim victim, Trial baseline, TerminalListener listener) {
         try {
-            int afterTokens = Math.max(1, calm.tokens() / 3);
-            Trial ordeal = chaos.disturbed(question, victim, afterTokens, screen);
+            int afterTokens = Math.max(1, baseline.tokens() / 3);
+            Trial trial = chaos.generateWithKill(prompt, victim, afterTokens, listener);
             out.println();
             out.flush();
-            say(
+            printStatus(
                     "  %d tokens, each once; longest pause %d ms; %s text as without the kill"
                             .formatted(
-                                    ordeal.tokens(),
-                                    ordeal.pauseMillis(),
-                                    ordeal.saysWhat(calm) ? "the same" : "not the same"));
-            felt(victim, ordeal);
-            return Optional.of(ordeal);
+                                    trial.tokens(),
+                                    trial.pauseMillis(),
+                                    trial.hasSameText(baseline) ? "the same" : "not the same"));
+            recordPause(victim, trial);
+            return Optional.of(trial);
         } catch (InferenceException | DemoException e) {
             out.println();
             out.flush();
-            broken++;
-            say("  the answer broke off: " + e.getMessage());
+            aborted++;
+            printStatus("  the answer broke off: " + e.getMessage());
             return Optional.empty();
         }
     }
 
-    private synchronized void felt(Victim victim, Trial ordeal) {
-        if (!ordeal.killed().isEmpty()) {
-            pauses.computeIfAbsent(victim, _ -> new ArrayList<>()).add(ordeal.pauseMillis());
+    private synchronized void recordPause(Victim victim, Trial trial) {
+        if (!trial.killed().isEmpty()) {
+            pauses.computeIfAbsent(victim, _ -> new ArrayList<>()).add(trial.pauseMillis());
         }
     }
 
-    private void judge(String question, Trial calm, Trial ordeal) {
-        if (ordeal.saysWhat(calm)) {
-            same++;
+    private void compareWithBaseline(String prompt, Trial baseline, Trial trial) {
+        if (trial.hasSameText(baseline)) {
+            identical++;
             return;
         }
-        Verdict verdict = chaos.judge(question, ordeal);
-        otherWords += verdict.right() ? 1 : 0;
-        wrong += verdict.right() ? 0 : 1;
-        say("  it " + verdict.inWords());
+        Verdict verdict = chaos.judge(prompt, trial);
+        diverged += verdict.isPlausible() ? 1 : 0;
+        wrong += verdict.isPlausible() ? 0 : 1;
+        printStatus("  it " + verdict.describe());
     }
 
     private String summary() {
         StringBuilder text = new StringBuilder();
         text.append(
                 "  so far: %d answers, %d workers killed, %d texts the same"
-                        .formatted(answers, killed, same));
-        append(text, otherWords, "in other words");
-        append(text, wrong, "wrong");
-        append(text, broken, "broken off");
+                        .formatted(completions, kills, identical));
+        appendCount(text, diverged, "in other words");
+        appendCount(text, wrong, "wrong");
+        appendCount(text, aborted, "broken off");
         return text.toString();
     }
 
-    private static void append(StringBuilder text, int count, String what) {
+    private static void appendCount(StringBuilder text, int count, String label) {
         if (count > 0) {
-            text.append(", %d %s".formatted(count, what));
+            text.append(", %d %s".formatted(count, label));
         }
     }
 
-    /** Not once it is over: what ends with the process is no news. */
-    private synchronized void say(String line) {
+    /** Prints nothing after close, because failures during shutdown are expected. */
+    private synchronized void printStatus(String line) {
         if (!closed) {
             note.accept(line);
         }
@@ -154,46 +156,46 @@ final class ChaosDemo implements AutoCloseable {
     @Override
     public synchronized void close() {
         if (!closed && !pauses.isEmpty()) {
-            note.accept("\nPauses of the reader, in milliseconds:\n\n" + table());
+            note.accept("\nPauses of the reader, in milliseconds:\n\n" + pauseTable());
         }
         closed = true;
     }
 
-    private String table() {
+    private String pauseTable() {
         Table table = new Table("KILLED", "ANSWERS", "P50", "P95", "LONGEST");
         List<Long> all = new ArrayList<>();
-        for (Map.Entry<Victim, List<Long>> one : pauses.entrySet()) {
-            row(table, one.getKey().name().toLowerCase(Locale.ROOT), one.getValue());
-            all.addAll(one.getValue());
+        for (Map.Entry<Victim, List<Long>> entry : pauses.entrySet()) {
+            addRow(table, entry.getKey().name().toLowerCase(Locale.ROOT), entry.getValue());
+            all.addAll(entry.getValue());
         }
-        row(table, "all", all);
+        addRow(table, "all", all);
         return table.toString();
     }
 
-    private static void row(Table table, String killed, List<Long> millis) {
+    private static void addRow(Table table, String victimLabel, List<Long> millis) {
         table.row(
-                killed,
+                victimLabel,
                 millis.size(),
                 (long) Quantiles.of(0.5, millis),
                 (long) Quantiles.of(0.95, millis),
                 (long) Quantiles.of(1, millis));
     }
 
-    /** Where the answer appears. */
+    /** Prints generated text and kills as they happen. */
     private final class TerminalListener implements ChaosRunner.Listener {
-        private String killed = "";
+        private String killedWorker = "";
 
         @Override
-        public void text(String text) {
+        public void onText(String text) {
             out.print(text);
             out.flush();
         }
 
         @Override
-        public void killed(RouteStage stage) {
+        public void onKilled(RouteStage stage) {
             out.flush();
-            killed = stage.workerId();
-            say(
+            killedWorker = stage.workerId();
+            printStatus(
                     "  [killed %s, which held blocks %s]"
                             .formatted(stage.workerId(), HumanFormat.blocks(stage.span())));
         }

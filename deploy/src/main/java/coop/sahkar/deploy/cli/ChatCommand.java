@@ -58,33 +58,33 @@ final class ChatCommand extends Subcommand {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
-        FallbackOptions.ClientAndModel chosen =
+        FallbackOptions.ClientAndModel target =
                 fallback.client(pool, key, model.name(), this::note);
-        try (InferenceClient client = chosen.client()) {
+        try (InferenceClient client = target.client()) {
             Conversation conversation =
-                    new Conversation(client, chosen.model(), system, sampling.options());
-            if (prompt.isEmpty() && StandardStreams.inputIsTerminal()) {
-                return converse(conversation);
+                    new Conversation(client, target.model(), system, sampling.options());
+            if (prompt.isEmpty() && StandardStreams.isStdinTerminal()) {
+                return runInteractive(conversation);
             }
             boolean piped = prompt.isEmpty() || prompt.equals(List.of("-"));
-            return answer(
-                    conversation, piped ? StdinPrompt.text().strip() : String.join(" ", prompt));
+            return printCompletion(
+                    conversation, piped ? StdinPrompt.read().strip() : String.join(" ", prompt));
         }
     }
 
-    private static int converse(Conversation conversation) throws IOException {
-        ChatLoop loop = new ChatLoop(conversation, HistoryFile.ready(System.getenv()));
+    private static int runInteractive(Conversation conversation) throws IOException {
+        ChatLoop loop = new ChatLoop(conversation, HistoryFile.prepare(System.getenv()));
         return switch (loop.run()) {
             case DONE -> ExitCode.OK;
             case INTERRUPTED -> ExitCode.INTERRUPTED;
         };
     }
 
-    private int answer(Conversation conversation, String question) {
+    private int printCompletion(Conversation conversation, String message) {
         PrintWriter out = out();
         Completion completion =
                 conversation.ask(
-                        question,
+                        message,
                         text -> {
                             out.print(text);
                             out.flush();
@@ -92,7 +92,7 @@ final class ChatCommand extends Subcommand {
         out.println();
         out.flush();
         if (stats) {
-            note(CompletionStats.of(completion));
+            note(CompletionStats.format(completion));
         }
         return ExitCode.OK;
     }

@@ -12,42 +12,43 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.ParseResult;
 
-/** One sentence for whatever goes wrong; a stack trace only for those who ask with {@code -vv}. */
+/** Reports any failure as a one-line message and an exit code; {@code -vv} adds the stack trace. */
 final class CliExceptionHandler implements IExecutionExceptionHandler, IParameterExceptionHandler {
 
     @Override
     public int handleExecutionException(
             Exception failure, CommandLine command, ParseResult parsed) {
-        return report(explained(failure, command.getCommandSpec()), command.getErr());
+        return report(withDiagnosis(failure, command.getCommandSpec()), command.getErr());
     }
 
-    /** What can be looked at here says more than what went wrong. */
-    private static Exception explained(Exception failure, CommandSpec command) {
-        String said = failure.getMessage();
-        if (said != null && DiskFullErrors.unnamed(said)) {
+    /** Replaces a full-disk or unreachable-pool failure with a more specific local diagnosis. */
+    private static Exception withDiagnosis(Exception failure, CommandSpec command) {
+        String message = failure.getMessage();
+        if (message != null && DiskFullErrors.lacksPath(message)) {
             return new CommandFailure(
                     exitCode(failure),
-                    DiskFullErrors.named(said, DiskFullErrors.places(command, System.getenv())),
+                    DiskFullErrors.withFullFolders(
+                            message, DiskFullErrors.writeFolders(command, System.getenv())),
                     failure);
         }
         return failure instanceof InferenceException.Unreachable
-                ? PoolOptions.of(command)
-                        .<Exception>map(CliExceptionHandler::unanswered)
+                ? PoolOptions.find(command)
+                        .<Exception>map(CliExceptionHandler::diagnoseUnreachable)
                         .orElse(failure)
                 : failure;
     }
 
-    private static CommandFailure unanswered(PoolOptions pool) {
+    private static CommandFailure diagnoseUnreachable(PoolOptions pool) {
         return ConnectionDiagnosis.failure(pool.addresses(), pool.transport(), null);
     }
 
-    /** Says what went wrong and returns the exit code for it. */
+    /** Prints the error and returns its exit code. */
     int report(Throwable failure, PrintWriter err) {
-        if (ResourceScope.endsFromOutside()) {
+        if (ResourceScope.isJvmShuttingDown()) {
             return ExitCode.INTERRUPTED;
         }
-        err.println("sahkar: " + sentence(failure));
-        if (Logging.stackTraces()) {
+        err.println("sahkar: " + errorMessage(failure));
+        if (Logging.showsStackTraces()) {
             failure.printStackTrace(err);
         }
         err.flush();
@@ -57,27 +58,26 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
     @Override
     public int handleParseException(ParameterException failure, String[] args) {
         PrintWriter err = failure.getCommandLine().getErr();
-        err.println("sahkar: " + UsageErrors.sentence(failure, List.of(args)));
+        err.println("sahkar: " + UsageErrors.message(failure, List.of(args)));
         err.flush();
         return ExitCode.USAGE;
     }
 
     private static int exitCode(Throwable failure) {
         return switch (failure) {
-            case CommandFailure known -> known.exitCode();
-            case InferenceException known -> ExitCode.of(known);
-            case StatusRuntimeException known
-                    when known.getStatus().getCode() == Status.Code.UNAVAILABLE ->
+            case CommandFailure e -> e.exitCode();
+            case InferenceException e -> ExitCode.of(e);
+            case StatusRuntimeException e when e.getStatus().getCode() == Status.Code.UNAVAILABLE ->
                     ExitCode.UNREACHABLE;
             default -> ExitCode.FAILED;
         };
     }
 
-    private static String sentence(Throwable failure) {
+    private static String errorMessage(Throwable failure) {
         String message =
                 switch (failure) {
                     case StatusRuntimeException call -> call.getStatus().getDescription();
-                    case Error broken -> "A fault in Sahkar or its installation: " + broken;
+                    case Error error -> "A fault in Sahkar or its installation: " + error;
                     default -> failure.getMessage();
                 };
         return message == null || message.isBlank()

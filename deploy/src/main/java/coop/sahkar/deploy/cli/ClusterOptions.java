@@ -13,42 +13,43 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import picocli.CommandLine.Mixin;
 
-/** Which pool's coordinators a command is about, and by what right it asks them. */
+/** Options that select a pool's coordinators, and calls to their cluster service as an operator. */
 final class ClusterOptions {
     private static final int TIMEOUT_SECONDS = 60;
 
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
 
-    /** What the first coordinator says that answers. */
-    <T> T first(Function<ClusterGrpc.ClusterBlockingStub, T> question) {
-        return first(pool, question);
+    /** Makes the call on the first available coordinator. */
+    <T> T callFirst(Function<ClusterGrpc.ClusterBlockingStub, T> call) {
+        return callFirst(pool, call);
     }
 
-    /** Where coordinators are that do not answer. */
-    Set<String> silent(GroupReply group) throws InterruptedException {
-        Map<String, Optional<PoolStatus>> answers =
-                CoordinatorStatuses.ask(gateways(group), pool.transport());
-        answers.values().removeIf(Optional::isPresent);
-        return answers.keySet();
+    /** The gateway addresses of the coordinators that do not respond. */
+    Set<String> unreachableGateways(GroupReply group) throws InterruptedException {
+        Map<String, Optional<PoolStatus>> statuses =
+                CoordinatorStatuses.fetch(gateways(group), pool.transport());
+        statuses.values().removeIf(Optional::isPresent);
+        return statuses.keySet();
     }
 
-    /** Where coordinators are, but for those that have not said so. */
+    /** The gateway addresses of the coordinators that have announced one. */
     static List<String> gateways(GroupReply group) {
         return group.getMembersList().stream()
                 .map(GroupMember::getGateway)
-                .filter(at -> !at.isEmpty())
+                .filter(address -> !address.isEmpty())
                 .toList();
     }
 
-    static <T> T first(PoolOptions pool, Function<ClusterGrpc.ClusterBlockingStub, T> question) {
-        return PoolCalls.first(
+    static <T> T callFirst(PoolOptions pool, Function<ClusterGrpc.ClusterBlockingStub, T> call) {
+        return PoolCalls.callFirst(
                 pool.addresses(),
                 pool.operatorTransport(),
                 channel ->
-                        question.apply(
+                        call.apply(
                                 ClusterGrpc.newBlockingStub(channel)
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
-                (address, said) ->
-                        "The coordinator at %s says: %s".formatted(address, SpokenStatus.of(said)));
+                (address, status) ->
+                        "The coordinator at %s says: %s"
+                                .formatted(address, SpokenStatus.of(status)));
     }
 }

@@ -54,25 +54,26 @@ final class CompleteCommand extends Subcommand {
     @Override
     public Integer call() throws IOException, InterruptedException {
         boolean piped = words.isEmpty() || words.equals(List.of("-"));
-        String text = piped ? StdinPrompt.text() : String.join(" ", words);
-        FallbackOptions.ClientAndModel chosen =
+        String text = piped ? StdinPrompt.read() : String.join(" ", words);
+        FallbackOptions.ClientAndModel target =
                 fallback.client(pool, key, model.name(), this::note);
-        try (InferenceClient client = chosen.client()) {
+        try (InferenceClient client = target.client()) {
             InferenceRequest request =
-                    InferenceRequest.prompt(chosen.model(), text).with(sampling.options());
-            Completion completion = json ? client.complete(request) : shown(client, request);
+                    InferenceRequest.prompt(target.model(), text).with(sampling.options());
+            Completion completion =
+                    json ? client.complete(request) : streamToStdout(client, request);
             if (json) {
                 out().println(Json.write(fields(completion)));
             }
             out().flush();
             if (stats) {
-                note(CompletionStats.of(completion));
+                note(CompletionStats.format(completion));
             }
         }
         return ExitCode.OK;
     }
 
-    private Completion shown(InferenceClient client, InferenceRequest request) {
+    private Completion streamToStdout(InferenceClient client, InferenceRequest request) {
         PrintWriter out = out();
         try (TokenStream stream = client.stream(request)) {
             while (stream.hasNext()) {

@@ -9,106 +9,114 @@ import java.util.List;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** Says why no coordinator could be asked: which of several things is wrong, and what mends it. */
+/** Diagnoses why no coordinator could be reached, and builds an error that names the fix. */
 final class ConnectionDiagnosis {
     private ConnectionDiagnosis() {}
 
-    /** Whether a coordinator is away, or cannot answer now, so that another may be asked. */
-    static boolean by(StatusRuntimeException e) {
+    /**
+     * True if the coordinator is down or temporarily unavailable, so that another one may be tried.
+     */
+    static boolean isUnavailable(StatusRuntimeException e) {
         return e.getStatus().getCode() == Status.Code.UNAVAILABLE;
     }
 
     /**
-     * The failure, in a sentence for each address.
+     * Builds a failure with one diagnosis per address.
      *
-     * @param last what the last one came to; null if nobody knows
+     * @param last the error from the last coordinator tried; null if unknown
      */
     static CommandFailure failure(
             List<CoordinatorAddress> coordinators,
             Transport transport,
             @Nullable StatusRuntimeException last) {
-        String said = last == null ? "" : said(last.getStatus());
-        String sentences =
+        String serverMessage = last == null ? "" : serverMessage(last.getStatus());
+        String message =
                 coordinators.stream()
-                        .map(at -> diagnose(at, transport, said))
+                        .map(address -> diagnose(address, transport, serverMessage))
                         .collect(Collectors.joining(" "));
-        CommandFailure failure = new CommandFailure(ExitCode.UNREACHABLE, sentences);
+        CommandFailure failure = new CommandFailure(ExitCode.UNREACHABLE, message);
         if (last != null) {
             failure.addSuppressed(last);
         }
         return failure;
     }
 
-    private static String diagnose(CoordinatorAddress at, Transport transport, String said) {
+    private static String diagnose(
+            CoordinatorAddress address, Transport transport, String serverMessage) {
         boolean encrypted = !transport.equals(Transport.OPEN);
-        AddressProbe who = AddressProbe.at(at);
+        AddressProbe probe = AddressProbe.probe(address);
         return encrypted
-                        && who == AddressProbe.ENCRYPTED
-                        && CertificateProbe.isRejected(at, transport, Time.system())
-                ? certificateRejected(at)
-                : sentence(at, who, encrypted, said);
+                        && probe == AddressProbe.TLS
+                        && CertificateProbe.isRejected(address, transport, Time.system())
+                ? certificateRejected(address)
+                : describe(address, probe, encrypted, serverMessage);
     }
 
-    /** What a coordinator itself said; empty if the connection failed. */
-    private static String said(Status status) {
-        String words = status.getDescription();
-        return status.getCause() != null || words == null ? "" : words;
+    /** The message sent by the coordinator itself; empty if the connection failed. */
+    private static String serverMessage(Status status) {
+        String description = status.getDescription();
+        return status.getCause() != null || description == null ? "" : description;
     }
 
-    static String sentence(
-            CoordinatorAddress at, AddressProbe who, boolean encrypted, String itsWords) {
-        return switch (who) {
-            case NO_SUCH_MACHINE ->
+    static String describe(
+            CoordinatorAddress address,
+            AddressProbe probe,
+            boolean encrypted,
+            String serverMessage) {
+        return switch (probe) {
+            case UNKNOWN_HOST ->
                     "No coordinator answers at %s: no machine is called %s; check --coordinator."
-                            .formatted(at, at.host());
-            case NOTHING_LISTENS ->
+                            .formatted(address, address.host());
+            case CONNECTION_REFUSED ->
                     "No coordinator answers at %s: nothing listens there; start it ('sahkar coordinator'), or name another with --coordinator."
-                            .formatted(at);
-            case SILENCE ->
+                            .formatted(address);
+            case NO_RESPONSE ->
                     "No coordinator answers at %s: nothing is heard of that machine; see that it runs, and that no firewall is between."
-                            .formatted(at);
-            case STRANGER ->
+                            .formatted(address);
+            case OTHER_SERVICE ->
                     "No coordinator answers at %s: something else listens there; check --coordinator."
-                            .formatted(at);
-            case ENCRYPTED -> encrypted ? notReady(at, itsWords) : speaksEncrypted(at);
-            case OPEN, OPEN_WITHOUT_MAJORITY ->
+                            .formatted(address);
+            case TLS -> encrypted ? notReady(address, serverMessage) : tlsRequired(address);
+            case PLAINTEXT, PLAINTEXT_NO_QUORUM ->
                     encrypted
                             ? "The coordinator at %s speaks unencrypted, and a certificate is used here: leave out --ca, or name with --data a folder of this machine that belongs to its pool."
-                                    .formatted(at)
-                            : without(at, who, itsWords);
+                                    .formatted(address)
+                            : plaintextUnavailable(address, probe, serverMessage);
         };
     }
 
-    private static String speaksEncrypted(CoordinatorAddress at) {
+    private static String tlsRequired(CoordinatorAddress address) {
         return "The coordinator at %s speaks encrypted only: name its co-operative's certificate with --ca FILE; it is tls/ca.pem in that coordinator's data folder."
-                .formatted(at);
+                .formatted(address);
     }
 
-    static String certificateRejected(CoordinatorAddress at) {
+    static String certificateRejected(CoordinatorAddress address) {
         return "The coordinator at %s and this machine refuse each other's certificates: it belongs to another co-operative than the certificate that is used here, or one of them was revoked or has expired; 'sahkar identity list' on its machine tells."
-                .formatted(at);
+                .formatted(address);
     }
 
-    private static String notReady(CoordinatorAddress at, String itsWords) {
-        return itsWords.isEmpty()
+    private static String notReady(CoordinatorAddress address, String serverMessage) {
+        return serverMessage.isEmpty()
                 ? "The coordinator at %s is running but not ready; try again, or see with 'sahkar coordinator status' whether it reaches a majority."
-                        .formatted(at)
-                : answers(at, itsWords);
+                        .formatted(address)
+                : withServerMessage(address, serverMessage);
     }
 
-    private static String without(CoordinatorAddress at, AddressProbe who, String itsWords) {
-        if (!itsWords.isEmpty()) {
-            return answers(at, itsWords);
+    private static String plaintextUnavailable(
+            CoordinatorAddress address, AddressProbe probe, String serverMessage) {
+        if (!serverMessage.isEmpty()) {
+            return withServerMessage(address, serverMessage);
         }
-        return who == AddressProbe.OPEN
-                ? "The coordinator at %s did not answer, and does so now: try again.".formatted(at)
+        return probe == AddressProbe.PLAINTEXT
+                ? "The coordinator at %s did not answer, and does so now: try again."
+                        .formatted(address)
                 : "The coordinator at %s answers, but reaches no majority of the others: start those that are down; 'sahkar coordinator status' names them."
-                        .formatted(at);
+                        .formatted(address);
     }
 
-    private static String answers(CoordinatorAddress at, String itsWords) {
-        String end = itsWords.endsWith(".") ? "" : ".";
+    private static String withServerMessage(CoordinatorAddress address, String serverMessage) {
+        String period = serverMessage.endsWith(".") ? "" : ".";
         return "The coordinator at %s answers, but cannot do this now: %s%s"
-                .formatted(at, itsWords, end);
+                .formatted(address, serverMessage, period);
     }
 }

@@ -12,122 +12,129 @@ import java.util.function.Function;
 import java.util.function.LongSupplier;
 
 /**
- * Tells a donor which coordinators his worker misses, why, and what helps: when it begins, when it
- * has another cause, and seldom after that. Causes are looked for beside the worker's own threads.
+ * Tells the donor which coordinators the worker cannot attach to, why, and what to do: at the start
+ * of an outage, when its cause changes, and rarely after that. Diagnosis runs off the worker's own
+ * threads.
  */
 final class ConnectionReporter {
-    private final Function<CoordinatorAddress, AddressProbe> look;
+    private final Function<CoordinatorAddress, AddressProbe> probe;
     private final boolean encrypted;
-    private final Executor elsewhere;
+    private final Executor executor;
     private final LongSupplier clockMillis;
-    private final Consumer<String> line;
-    private final Map<String, Outage> all = new HashMap<>(); // guarded by this
+    private final Consumer<String> output;
+    private final Map<String, Outage> outages = new HashMap<>(); // guarded by this
 
-    /** One that the worker is not attached to, since it was so last. */
+    /** The current outage of one coordinator. */
     private static final class Outage {
-        final MessageThrottle causes = new MessageThrottle();
-        boolean looking;
-        String told = "";
+        final MessageThrottle throttle = new MessageThrottle();
+        boolean diagnosing;
+        String lastMessage = "";
     }
 
     /**
-     * @param look finds out what is at an address; takes seconds
-     * @param encrypted whether the worker belongs to a co-operative
-     * @param elsewhere runs what takes long
-     * @param clockMillis only goes forward
-     * @param line shows the donor a line
+     * Creates the reporter.
+     *
+     * @param probe probes an address; may take seconds
+     * @param encrypted whether the worker belongs to a co-operative and so uses TLS
+     * @param executor runs the slow diagnosis
+     * @param clockMillis a monotonic clock
+     * @param output prints a line for the donor
      */
     ConnectionReporter(
-            Function<CoordinatorAddress, AddressProbe> look,
+            Function<CoordinatorAddress, AddressProbe> probe,
             boolean encrypted,
-            Executor elsewhere,
+            Executor executor,
             LongSupplier clockMillis,
-            Consumer<String> line) {
-        this.look = look;
+            Consumer<String> output) {
+        this.probe = probe;
         this.encrypted = encrypted;
-        this.elsewhere = elsewhere;
+        this.executor = executor;
         this.clockMillis = clockMillis;
-        this.line = line;
+        this.output = output;
     }
 
-    /** The worker is attached to it. */
-    synchronized void found(String coordinator) {
-        all.remove(coordinator);
+    /** Ends the outage of this coordinator. */
+    synchronized void onAttached(String coordinator) {
+        outages.remove(coordinator);
     }
 
     /**
-     * The worker has tried it in vain.
+     * Records a lost connection or a failed attempt to attach.
      *
-     * @param why in a sentence
+     * @param reason the error message
      */
-    synchronized void missed(String coordinator, String why, DetachCause detach) {
-        Outage missed = all.computeIfAbsent(coordinator, _ -> new Outage());
-        if (missed.looking) {
+    synchronized void onDetached(String coordinator, String reason, DetachCause detach) {
+        Outage outage = outages.computeIfAbsent(coordinator, _ -> new Outage());
+        if (outage.diagnosing) {
             return;
         }
-        missed.causes
-                .say(why, clockMillis.getAsLong())
-                .ifPresent(lasts -> {
-                    missed.looking = true;
-                    elsewhere.execute(() -> lookInto(coordinator, missed, why, detach, lasts));
+        outage.throttle
+                .tryReport(reason, clockMillis.getAsLong())
+                .ifPresent(duration -> {
+                    outage.diagnosing = true;
+                    executor.execute(() -> diagnose(coordinator, outage, reason, detach, duration));
                 });
     }
 
-    private void lookInto(
-            String coordinator, Outage missed, String why, DetachCause detach, Duration lasts) {
-        CoordinatorAddress at = CoordinatorAddress.parse(coordinator);
+    private void diagnose(
+            String coordinator,
+            Outage outage,
+            String reason,
+            DetachCause detach,
+            Duration duration) {
+        CoordinatorAddress address = CoordinatorAddress.parse(coordinator);
         if (detach == DetachCause.REFUSED) {
-            String cause =
+            String message =
                     "The coordinator at %s does not let this worker in: %s."
-                            .formatted(at, why.replaceFirst("\\.$", ""));
-            tell(coordinator, missed, cause, lasts);
+                            .formatted(address, reason.replaceFirst("\\.$", ""));
+            report(coordinator, outage, message, duration);
             return;
         }
-        String cause =
+        String message =
                 detach == DetachCause.CERTIFICATE_REJECTED
-                        ? ConnectionDiagnosis.certificateRejected(at)
-                        : cause(at, look.apply(at), why);
-        tell(coordinator, missed, cause, lasts);
+                        ? ConnectionDiagnosis.certificateRejected(address)
+                        : describe(address, probe.apply(address), reason);
+        report(coordinator, outage, message, duration);
     }
 
-    private static String notAdmittedYet(CoordinatorAddress at, String why) {
+    private static String notAdmittedYet(CoordinatorAddress address, String reason) {
         return "The coordinator at %s answers, but has not let this worker in yet (%s)."
-                .formatted(at, why);
+                .formatted(address, reason);
     }
 
-    private String cause(CoordinatorAddress at, AddressProbe who, String why) {
-        return switch (who) {
-            case ENCRYPTED ->
+    private String describe(CoordinatorAddress address, AddressProbe probeResult, String reason) {
+        return switch (probeResult) {
+            case TLS ->
                     encrypted
-                            ? notAdmittedYet(at, why)
+                            ? notAdmittedYet(address, reason)
                             : "The coordinator at %s speaks encrypted only: join its co-operative with --join TOKEN, which 'sahkar identity token --role worker' makes on its machine."
-                                    .formatted(at);
-            case OPEN, OPEN_WITHOUT_MAJORITY -> {
+                                    .formatted(address);
+            case PLAINTEXT, PLAINTEXT_NO_QUORUM -> {
                 if (encrypted) {
                     yield "The coordinator at %s speaks unencrypted, and this worker belongs to a co-operative: name that one's coordinators with --coordinator, or another folder with --data."
-                            .formatted(at);
+                            .formatted(address);
                 }
-                yield who == AddressProbe.OPEN
-                        ? notAdmittedYet(at, why)
-                        : ConnectionDiagnosis.sentence(at, who, false, "");
+                yield probeResult == AddressProbe.PLAINTEXT
+                        ? notAdmittedYet(address, reason)
+                        : ConnectionDiagnosis.describe(address, probeResult, false, "");
             }
-            case NO_SUCH_MACHINE, NOTHING_LISTENS, SILENCE, STRANGER ->
-                    ConnectionDiagnosis.sentence(at, who, encrypted, "");
+            case UNKNOWN_HOST, CONNECTION_REFUSED, NO_RESPONSE, OTHER_SERVICE ->
+                    ConnectionDiagnosis.describe(address, probeResult, encrypted, "");
         };
     }
 
-    private synchronized void tell(
-            String coordinator, Outage missed, String cause, Duration lasts) {
-        missed.looking = false;
-        boolean attached = all.get(coordinator) != missed;
-        if (attached || (lasts.isZero() && cause.equals(missed.told))) {
+    private synchronized void report(
+            String coordinator, Outage outage, String message, Duration duration) {
+        outage.diagnosing = false;
+        boolean attached = outages.get(coordinator) != outage;
+        if (attached || (duration.isZero() && message.equals(outage.lastMessage))) {
             return;
         }
-        missed.told = cause;
-        line.accept(
-                lasts.isZero()
-                        ? cause + " The worker goes on trying"
+        outage.lastMessage = message;
+        output.accept(
+                duration.isZero()
+                        ? message + " The worker goes on trying"
                         : "%s So it has been for %s"
-                                .formatted(cause, SpokenTime.of(lasts.toMillis())));
+                                .formatted(message, SpokenTime.of(duration.toMillis())));
     }
 }

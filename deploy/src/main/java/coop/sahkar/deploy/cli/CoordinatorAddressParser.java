@@ -2,24 +2,26 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.CoordinatorAddress;
 
-/** A coordinator's address as people copy it: from a browser, a client's settings, or a list. */
+/**
+ * Parses coordinator addresses leniently, as copied from a browser, a client's settings or a list.
+ */
 final class CoordinatorAddressParser {
     private CoordinatorAddressParser() {}
 
     /**
-     * Reads {@code HOST:PORT}, {@code HOST}, or an address that a coordinator tells of itself, such
-     * as {@code https://HOST:PORT/v1}. Whether it is encrypted, certificates say.
+     * Parses {@code HOST:PORT}, {@code HOST}, or a URL that a coordinator prints, such as {@code
+     * https://HOST:PORT/v1}. Certificates, not the scheme, decide whether TLS is used.
      *
-     * @throws IllegalArgumentException in a sentence, if it is none of these
+     * @throws IllegalArgumentException if the input has none of these forms
      */
-    static CoordinatorAddress read(String written) {
-        String place = Endpoint.bare(written).replaceFirst("/v1$", "");
-        boolean bareIpv6 = place.matches("[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*");
-        return CoordinatorAddress.parse(bareIpv6 ? "[" + place + "]" : place);
+    static CoordinatorAddress parse(String input) {
+        String hostAndPort = Endpoint.stripUrl(input).replaceFirst("/v1$", "");
+        boolean bareIpv6 = hostAndPort.matches("[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*");
+        return CoordinatorAddress.parse(bareIpv6 ? "[" + hostAndPort + "]" : hostAndPort);
     }
 
-    /** Whether somebody who wrote that counts on encryption. */
-    static boolean encrypted(String written) {
-        return written.strip().regionMatches(true, 0, "https://", 0, 8);
+    /** True if the address starts with {@code https://}, so the user expects TLS. */
+    static boolean isHttps(String input) {
+        return input.strip().regionMatches(true, 0, "https://", 0, 8);
     }
 }

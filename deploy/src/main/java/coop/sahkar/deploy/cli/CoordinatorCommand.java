@@ -57,13 +57,13 @@ import picocli.CommandLine.Parameters;
             "brings a model, and any OpenAI client answers through http://127.0.0.1:7311/v1."
         })
 final class CoordinatorCommand extends Subcommand {
-    private static final String FIRST_ID = "coordinator";
+    private static final String DEFAULT_ID = "coordinator";
 
-    @Mixin private CoordinatorRunner run = new CoordinatorRunner();
+    @Mixin private CoordinatorRunner runner = new CoordinatorRunner();
 
     @Override
     public Integer call() throws InterruptedException {
-        return run.run(FIRST_ID, null, out(), this::note);
+        return runner.run(DEFAULT_ID, null, out(), this::note);
     }
 
     /** {@code sahkar coordinator init}. */
@@ -83,7 +83,7 @@ final class CoordinatorCommand extends Subcommand {
                 "What comes next: 'sahkar identity token' lets workers, coordinators and publishers in. To start it again, leave out 'init'."
             })
     static final class Init extends Subcommand {
-        @Mixin private CoordinatorRunner run = new CoordinatorRunner();
+        @Mixin private CoordinatorRunner runner = new CoordinatorRunner();
 
         @Option(
                 names = "--name",
@@ -94,15 +94,15 @@ final class CoordinatorCommand extends Subcommand {
 
         @Override
         public Integer call() throws InterruptedException {
-            Identity.read(run.place())
-                    .ifPresent(known -> {
+            Identity.read(runner.dataPath())
+                    .ifPresent(existing -> {
                         throw new CommandFailure(
                                 ExitCode.FAILED,
                                 "%s holds the data of coordinator %s already; 'sahkar coordinator' runs it, --data names another folder."
-                                        .formatted(run.place(), known.id()));
+                                        .formatted(runner.dataPath(), existing.id()));
                     });
-            run.found(name, FIRST_ID, this::note);
-            return run.run(FIRST_ID, null, out(), this::note);
+            runner.createCooperative(name, DEFAULT_ID, this::note);
+            return runner.run(DEFAULT_ID, null, out(), this::note);
         }
     }
 
@@ -125,35 +125,35 @@ final class CoordinatorCommand extends Subcommand {
                 "What comes next: 'sahkar coordinator status'. To start it again later, leave out 'join HOST:PORT'."
             })
     static final class Join extends Subcommand {
-        private static final int DRAWN_BYTES = 3;
+        private static final int ID_SUFFIX_BYTES = 3;
 
-        @Mixin private CoordinatorRunner run = new CoordinatorRunner();
+        @Mixin private CoordinatorRunner runner = new CoordinatorRunner();
         @Mixin private JoinTokenOption token = new JoinTokenOption();
 
         @Parameters(
                 paramLabel = "HOST:PORT",
                 description = "Where the gateway of a coordinator listens that is a member.")
-        private String through = "";
+        private String seedAddress = "";
 
         @Override
         public Integer call() throws InterruptedException {
-            run.refuseOwnPool();
-            byte[] drawn = new byte[DRAWN_BYTES];
-            new SecureRandom().nextBytes(drawn);
-            String newId = FIRST_ID + "-" + HexFormat.of().formatHex(drawn);
+            runner.requireNoStandalonePool();
+            byte[] suffix = new byte[ID_SUFFIX_BYTES];
+            new SecureRandom().nextBytes(suffix);
+            String newId = DEFAULT_ID + "-" + HexFormat.of().formatHex(suffix);
             try {
-                CoordinatorAddress gateway = CoordinatorAddressParser.read(through);
-                run.join(token.token(), newId, this::note);
-                if (!NodeMembership.in(run.place()).present()
-                        && (CoordinatorAddressParser.encrypted(through)
-                                || AddressProbe.at(gateway, run.time())
-                                        == AddressProbe.ENCRYPTED)) {
+                CoordinatorAddress gateway = CoordinatorAddressParser.parse(seedAddress);
+                runner.join(token.token(), newId, this::note);
+                if (!NodeMembership.load(runner.dataPath()).hasCertificate()
+                        && (CoordinatorAddressParser.isHttps(seedAddress)
+                                || AddressProbe.probe(gateway, runner.time())
+                                        == AddressProbe.TLS)) {
                     throw new CommandFailure(
                             ExitCode.FAILED,
                             "The coordinator at %s speaks encrypted only: join with a token, --join FILE; 'sahkar identity token --role coordinator' on its machine makes one."
                                     .formatted(gateway));
                 }
-                return run.run(newId, gateway.toString(), out(), this::note);
+                return runner.run(newId, gateway.toString(), out(), this::note);
             } catch (IllegalArgumentException e) {
                 throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ".", e);
             }
@@ -170,13 +170,14 @@ final class CoordinatorCommand extends Subcommand {
     static final class Status extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
 
-        @Mixin private OutputOption form = new OutputOption();
+        @Mixin private OutputOption output = new OutputOption();
 
         @Override
         public Integer call() throws InterruptedException {
-            GroupReply group = pool.first(c -> c.group(GroupRequest.getDefaultInstance()));
-            Set<String> silent = pool.silent(group);
-            form.print(out(), () -> fields(group, silent), () -> table(group, silent));
+            GroupReply group =
+                    pool.callFirst(stub -> stub.group(GroupRequest.getDefaultInstance()));
+            Set<String> unreachable = pool.unreachableGateways(group);
+            output.print(out(), () -> fields(group, unreachable), () -> table(group, unreachable));
             return ExitCode.OK;
         }
     }
@@ -190,7 +191,7 @@ final class CoordinatorCommand extends Subcommand {
             })
     static final class Transfer extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
-        @Mixin private OutputOption form = new OutputOption();
+        @Mixin private OutputOption output = new OutputOption();
 
         @Parameters(
                 paramLabel = "ID",
@@ -201,8 +202,8 @@ final class CoordinatorCommand extends Subcommand {
         @Override
         public Integer call() {
             TransferRequest request = TransferRequest.newBuilder().setId(id).build();
-            GroupReply group = pool.first(c -> c.transfer(request));
-            form.print(out(), () -> ClusterFields.of(group), () -> table(group));
+            GroupReply group = pool.callFirst(stub -> stub.transfer(request));
+            output.print(out(), () -> ClusterFields.of(group), () -> table(group));
             return ExitCode.OK;
         }
     }
@@ -218,7 +219,7 @@ final class CoordinatorCommand extends Subcommand {
             })
     static final class Remove extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
-        @Mixin private OutputOption form = new OutputOption();
+        @Mixin private OutputOption output = new OutputOption();
 
         @Parameters(paramLabel = "ID", description = "Which one, as 'status' shows it.")
         private String id = "";
@@ -226,15 +227,15 @@ final class CoordinatorCommand extends Subcommand {
         @Override
         public Integer call() {
             RemoveRequest request = RemoveRequest.newBuilder().setId(id).build();
-            GroupReply group = pool.first(c -> c.remove(request));
-            form.print(out(), () -> ClusterFields.of(group), () -> table(group));
+            GroupReply group = pool.callFirst(stub -> stub.remove(request));
+            output.print(out(), () -> ClusterFields.of(group), () -> table(group));
             return ExitCode.OK;
         }
     }
 
-    private static Map<String, Object> fields(GroupReply group, Set<String> silent) {
+    private static Map<String, Object> fields(GroupReply group, Set<String> unreachable) {
         Map<String, Object> fields = ClusterFields.of(group);
-        fields.put("silent", silent);
+        fields.put("silent", unreachable);
         return fields;
     }
 
@@ -243,20 +244,23 @@ final class CoordinatorCommand extends Subcommand {
     }
 
     /**
-     * @param silent where coordinators are that do not answer
+     * Formats the group as a table.
+     *
+     * @param unreachable the gateway addresses of the coordinators that do not respond
      */
-    static String table(GroupReply group, Set<String> silent) {
+    static String table(GroupReply group, Set<String> unreachable) {
         List<GroupMember> members = group.getMembersList();
-        long newest = members.stream().mapToLong(GroupMember::getCommitIndex).max().orElse(0);
+        long maxCommitIndex =
+                members.stream().mapToLong(GroupMember::getCommitIndex).max().orElse(0);
         Table table = new Table("COORDINATOR", "ROLE", "GATEWAY", "LOG AT", "COMMITTED", "BEHIND");
         for (GroupMember member : members) {
             table.row(
                     member.getId(),
-                    role(group, member, silent),
+                    role(group, member, unreachable),
                     member.getGateway().isEmpty() ? "-" : member.getGateway(),
                     member.getRaft(),
                     member.getCommitIndex(),
-                    newest - member.getCommitIndex());
+                    maxCommitIndex - member.getCommitIndex());
         }
         String leader = group.getLeaderId().isEmpty() ? "nobody leads" : "term " + group.getTerm();
         return "%s, applied %d at %s, feature level %d%n%n%s"
@@ -268,11 +272,14 @@ final class CoordinatorCommand extends Subcommand {
                         table);
     }
 
-    /** One that leads is heard by the others, whether or not it has time for this machine. */
-    private static String role(GroupReply group, GroupMember member, Set<String> silent) {
+    /**
+     * The leader is always shown as the leader: its peers reach it, even if it did not respond to
+     * this machine.
+     */
+    private static String role(GroupReply group, GroupMember member, Set<String> unreachable) {
         if (member.getId().equals(group.getLeaderId())) {
             return "leads";
         }
-        return silent.contains(member.getGateway()) ? "does not answer" : "follows";
+        return unreachable.contains(member.getGateway()) ? "does not answer" : "follows";
     }
 }

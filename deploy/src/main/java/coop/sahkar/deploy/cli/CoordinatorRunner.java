@@ -40,12 +40,13 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** Runs a coordinator and its gateway, from the first start to the end. */
+/** The options and lifecycle shared by the commands that run a coordinator and its gateway. */
 final class CoordinatorRunner {
-    private static final Executor FAREWELL = CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS);
+    private static final Executor SHUTDOWN_DELAY =
+            CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS);
 
-    /** A member of a group waits for the others, which may be started by hand. */
-    private static final int MAJORITY_MILLIS = 10 * 60_000;
+    /** How long a group member waits for a quorum at startup; its peers may be started by hand. */
+    private static final int QUORUM_TIMEOUT_MILLIS = 10 * 60_000;
 
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private ExposeOption expose = new ExposeOption();
@@ -166,190 +167,203 @@ final class CoordinatorRunner {
             description = "End when standard input does; for programs that start coordinators.")
     private boolean exitWithParent;
 
-    /** Its clock, with the timeout factor of the command line. */
+    /** The clock, with the timeout factor from the command line. */
     Time time() {
         return timeouts.time();
     }
 
-    /** Where its data folder is, or will be. */
-    Path place() {
-        return data.place("coordinator");
+    /** The path of the data folder, which may not exist yet. */
+    Path dataPath() {
+        return data.path("coordinator");
     }
 
     /**
-     * Checks that its data are of no pool that it began and is alone in: it would go on with that
-     * one, and whoever wanted it to join another would take it for joined.
+     * Rejects a data folder whose coordinator created its own pool and is the only member. It would
+     * resume that pool, while the user would assume that it had joined the other one.
      */
-    void refuseOwnPool() {
+    void requireNoStandalonePool() {
         boolean alone =
-                LastKnownMembership.read(place()).map(LastKnownMembership::alone).orElse(true);
-        Identity.read(place())
-                .filter(known -> alone && !known.joined())
-                .ifPresent(known -> {
+                LastKnownMembership.read(dataPath()).map(LastKnownMembership::alone).orElse(true);
+        Identity.read(dataPath())
+                .filter(identity -> alone && !identity.joined())
+                .ifPresent(identity -> {
                     throw new CommandFailure(
                             ExitCode.FAILED,
                             "%s holds a pool of its own, which coordinator %s began; to join another, name a new folder with --data, or move that one away."
-                                    .formatted(place(), known.id()));
+                                    .formatted(dataPath(), identity.id()));
                 });
     }
 
     /**
-     * Checks where it is to listen, before anything is made that would have to be undone.
+     * Checks the listen addresses before anything is created on disk.
      *
-     * @param encrypted whether it will have a certificate
-     * @throws CommandFailure which says what to choose instead
+     * @param encrypted whether the coordinator will have a certificate
+     * @throws CommandFailure if an address is not allowed or cannot be bound
      */
-    private void checkPlaces(boolean encrypted) {
+    private void checkListenAddresses(boolean encrypted) {
         SavedAddresses addresses = addresses();
-        Endpoint log = raft(LastKnownMembership.read(place()));
+        Endpoint raftEndpoint = resolveRaftEndpoint(LastKnownMembership.read(dataPath()));
         expose.check(addresses, encrypted);
-        expose.check(List.of(log), encrypted);
-        List<String> taken =
-                Stream.of(addresses.listen(), log).flatMap(at -> at.obstacle().stream()).toList();
-        if (!taken.isEmpty() && !Coordinator.runsIn(place())) {
+        expose.check(List.of(raftEndpoint), encrypted);
+        List<String> conflicts =
+                Stream.of(addresses.listen(), raftEndpoint)
+                        .flatMap(endpoint -> endpoint.bindError().stream())
+                        .toList();
+        if (!conflicts.isEmpty() && !Coordinator.isRunningIn(dataPath())) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "A coordinator cannot listen at %s: stop what does, or choose other ports with --listen and --raft-listen."
-                            .formatted(String.join(" and ", taken)));
+                            .formatted(String.join(" and ", conflicts)));
         }
     }
 
-    /** Founds a co-operative in its data folder. */
-    void found(String name, String newId, Consumer<String> note) {
-        checkPlaces(true);
+    /** Creates a co-operative (its CA and first certificate) in the data folder. */
+    void createCooperative(String name, String defaultId, Consumer<String> note) {
+        checkListenAddresses(true);
         try {
-            NodeFolder made =
-                    CaBootstrap.found(
-                            place(), name, id(newId), hosts(), System.currentTimeMillis());
+            NodeFolder nodeFolder =
+                    CaBootstrap.create(
+                            dataPath(),
+                            name,
+                            resolveId(defaultId),
+                            certificateHosts(),
+                            System.currentTimeMillis());
             note.accept(
                     "Co-operative '%s' is founded. Whoever can read %s can make members; %s is for everyone."
-                            .formatted(name, made.path(), made.publicCertificate()));
+                            .formatted(name, nodeFolder.path(), nodeFolder.publicCertificate()));
         } catch (IdentityException e) {
-            throw NodeMembership.failure(e);
+            throw NodeMembership.toCommandFailure(e);
         }
     }
 
     /**
-     * Joins a co-operative with a token, unless it has done so before.
+     * Joins a co-operative with a token, unless already joined.
      *
      * @param token null for none
      */
-    void join(@Nullable JoinToken token, String newId, Consumer<String> note) {
-        if (token == null || NodeMembership.in(place()).present()) {
+    void join(@Nullable JoinToken token, String defaultId, Consumer<String> note) {
+        if (token == null || NodeMembership.load(dataPath()).hasCertificate()) {
             return;
         }
-        checkPlaces(true);
+        checkListenAddresses(true);
         if (token.role() != Role.COORDINATOR) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "The token is for a %s, not for a coordinator.".formatted(token.role().word()));
         }
         try {
-            Credentials joined =
-                    new Joining(NodeFolder.in(place()), timeouts.time())
-                            .join(token, id(newId), hosts());
-            note.accept("Joined '%s' as %s".formatted(joined.name().coop(), joined.name()));
+            Credentials credentials =
+                    new Joining(NodeFolder.in(dataPath()), timeouts.time())
+                            .join(token, resolveId(defaultId), certificateHosts());
+            note.accept(
+                    "Joined '%s' as %s".formatted(credentials.name().coop(), credentials.name()));
         } catch (IdentityException e) {
-            throw NodeMembership.failure(e);
+            throw NodeMembership.toCommandFailure(e);
         }
     }
 
-    /** As the command line says, or its data, or its certificate. */
-    private String id(String newId) {
+    /** The id from the command line, the data folder or the certificate, in that order. */
+    private String resolveId(String defaultId) {
         if (id != null) {
             return id;
         }
-        return Identity.read(place())
+        return Identity.read(dataPath())
                 .map(Identity::id)
-                .or(() -> NodeMembership.in(place()).credentials().map(own -> own.name().id()))
-                .orElse(newId);
+                .or(() ->
+                        NodeMembership.load(dataPath())
+                                .credentials()
+                                .map(membership -> membership.name().id()))
+                .orElse(defaultId);
     }
 
-    private List<String> hosts() {
+    private List<String> certificateHosts() {
         if (!hosts.isEmpty()) {
             return hosts;
         }
-        Set<String> all = new LinkedHashSet<>();
+        Set<String> names = new LinkedHashSet<>();
         SavedAddresses addresses = addresses();
-        all.add(addresses.listen().advertised().host());
-        addresses.advertised().forEach(at -> all.add(Endpoint.parse(at).host()));
-        all.addAll(List.of("127.0.0.1", "localhost"));
-        return List.copyOf(all);
+        names.add(addresses.listen().advertised().host());
+        addresses.advertised().forEach(endpoint -> names.add(Endpoint.parse(endpoint).host()));
+        names.addAll(List.of("127.0.0.1", "localhost"));
+        return List.copyOf(names);
     }
 
     /**
-     * Runs until it is told to end.
+     * Runs until shutdown.
      *
-     * @param newId what it is called where neither the command line nor its data say so
-     * @param joinThrough a gateway of the pool to join; null when it begins one or goes on
+     * @param defaultId the id to use if neither the command line nor the data folder has one
+     * @param seedAddress a gateway of the pool to join; null to create or resume a pool
      */
-    int run(String newId, @Nullable String joinThrough, PrintWriter out, Consumer<String> note)
+    int run(String defaultId, @Nullable String seedAddress, PrintWriter out, Consumer<String> note)
             throws InterruptedException {
         if (exitWithParent) {
             ParentMonitor.start();
         }
         Time time = timeouts.time();
-        NodeMembership own = NodeMembership.in(place());
+        NodeMembership membership = NodeMembership.load(dataPath());
         List<String> origins = noCors ? List.of() : origins(note);
         SavedAddresses addresses = addresses();
-        Endpoint at = addresses.listen();
-        checkPlaces(own.present());
-        Path folder = data.folder("coordinator");
-        note.accept("coordinator: starting at %s, with its data in %s ...".formatted(at, folder));
+        Endpoint endpoint = addresses.listen();
+        checkListenAddresses(membership.hasCertificate());
+        Path folder = data.createFolder("coordinator");
+        note.accept(
+                "coordinator: starting at %s, with its data in %s ...".formatted(endpoint, folder));
         try (ResourceScope lifetime = new ResourceScope()) {
-            CoordinatorOptions options = options(folder, addresses, newId, joinThrough);
-            Logging.alsoTo(data.folder("logs"), "coordinator");
-            if (options.startTimeoutMillis() == MAJORITY_MILLIS) {
+            CoordinatorOptions options = options(folder, addresses, defaultId, seedAddress);
+            Logging.addLogFile(data.createFolder("logs"), "coordinator");
+            if (options.startTimeoutMillis() == QUORUM_TIMEOUT_MILLIS) {
                 note.accept("waiting for a majority of the coordinators ...");
             }
             Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
-            GatewayOptions door =
+            GatewayOptions gatewayOptions =
                     GatewayOptions.defaults()
-                            .at(at.host(), at.port())
+                            .withAddress(endpoint.host(), endpoint.port())
                             .withCors(origins)
-                            .withRoutesTold(!noRouteHeaders)
+                            .withExposeRoutes(!noRouteHeaders)
                             .withAliases(modelAliases)
-                            .withVisitors(visitors);
+                            .withVisitorVisibility(visitors);
             LocalOperatorTools tools =
-                    new LocalOperatorTools(coordinator, data.place(""), backups(), publishFrom);
-            Gateway gateway = lifetime.add(Gateway.start(coordinator, door, tools));
-            addresses.at(gateway.port()).write(folder);
-            String reached = own(addresses, gateway);
-            tools.opened(new Endpoint(at.host(), gateway.port()), Endpoint.parse(reached).host());
-            coordinator.announce(reached, !addresses.advertised().isEmpty());
-            backUp(lifetime, coordinator);
+                    new LocalOperatorTools(coordinator, data.path(""), backupFolder(), publishFrom);
+            Gateway gateway = lifetime.add(Gateway.start(coordinator, gatewayOptions, tools));
+            addresses.withPort(gateway.port()).write(folder);
+            String advertisedAddress = advertisedAddress(addresses, gateway);
+            tools.onGatewayStarted(
+                    new Endpoint(endpoint.host(), gateway.port()),
+                    Endpoint.parse(advertisedAddress).host());
+            coordinator.announce(advertisedAddress, !addresses.advertised().isEmpty());
+            startBackups(lifetime, coordinator);
             out.println("Coordinator '%s' is ready at %s".formatted(options.id(), gateway.url()));
             out.println("  OpenAI API   %s/v1".formatted(gateway.url()));
             out.println("  Ollama API   %s".formatted(gateway.url()));
-            if (own.present()) {
-                out.println("  encryption   %s".formatted(own.described()));
+            if (membership.hasCertificate()) {
+                out.println("  encryption   %s".formatted(membership.describe()));
             }
             out.println("  data         %s".formatted(folder));
             out.flush();
-            awaitEnd(lifetime, coordinator, note);
+            awaitShutdown(lifetime, coordinator, note);
         } catch (CoordinatorException | GatewayException e) {
-            throw new CommandFailure(code(e.getCause()), String.valueOf(e.getMessage()), e);
+            throw new CommandFailure(exitCodeFor(e.getCause()), String.valueOf(e.getMessage()), e);
         }
         return ExitCode.OK;
     }
 
-    /** Browsers name an origin without a path, and in small letters. */
+    /** Normalizes the CORS origins to the form that browsers send: lower case, no path. */
     private List<String> origins(Consumer<String> note) {
-        return corsOrigins.stream().map(written -> origin(written, note)).toList();
+        return corsOrigins.stream().map(input -> normalizeOrigin(input, note)).toList();
     }
 
-    static String origin(String written, Consumer<String> note) {
-        String origin = written.strip().replaceFirst("/+$", "").toLowerCase(Locale.ROOT);
-        boolean named = origin.matches("null|[a-z][a-z0-9+.-]*://[^/]+");
-        if (!named && !origin.equals(GatewayOptions.ANY_ORIGIN)) {
+    static String normalizeOrigin(String input, Consumer<String> note) {
+        String origin = input.strip().replaceFirst("/+$", "").toLowerCase(Locale.ROOT);
+        boolean valid = origin.matches("null|[a-z][a-z0-9+.-]*://[^/]+");
+        if (!valid && !origin.equals(GatewayOptions.ANY_ORIGIN)) {
             note.accept(
                     "--cors-origin: '%s' is no origin such as https://example.org; no browser names it."
-                            .formatted(written));
+                            .formatted(input));
         }
         return origin;
     }
 
-    private static int code(@Nullable Throwable cause) {
+    private static int exitCodeFor(@Nullable Throwable cause) {
         return switch (cause) {
             case LogBrokenException _ -> ExitCode.LOG_FAILED;
             case RemovedException _ -> ExitCode.REMOVED;
@@ -357,41 +371,43 @@ final class CoordinatorRunner {
         };
     }
 
-    private void backUp(ResourceScope lifetime, Coordinator coordinator) {
+    private void startBackups(ResourceScope lifetime, Coordinator coordinator) {
         if (backup != null && backup.toString().equalsIgnoreCase("off")) {
             return;
         }
-        BackupStore kept = new BackupStore(backups());
+        BackupStore store = new BackupStore(backupFolder());
         BackupLoop loop =
                 new BackupLoop(
-                        kept,
+                        store,
                         backupCommand,
                         () -> PoolBackup.write(coordinator.pool().state()),
                         coordinator.time());
         var _ = lifetime.add(loop.start());
     }
 
-    private Path backups() {
-        return backup == null ? data.place("backups") : backup;
+    private Path backupFolder() {
+        return backup == null ? data.path("backups") : backup;
     }
 
-    /** Where others reach the gateway. */
-    private static String own(SavedAddresses addresses, Gateway gateway) {
+    /** The address at which other nodes reach the gateway. */
+    private static String advertisedAddress(SavedAddresses addresses, Gateway gateway) {
         return addresses.advertised().isEmpty()
                 ? new Endpoint(addresses.listen().advertised().host(), gateway.port()).toString()
                 : addresses.advertised().getFirst();
     }
 
     /**
-     * Waits until Ctrl-C, or until the log fails: then those who wait for it hear so before the
-     * gateway closes.
+     * Waits for Ctrl-C, removal or a log failure. Shutdown is delayed after the latter two, so that
+     * pending requests get their error before the gateway closes.
      */
-    private static void awaitEnd(
+    private static void awaitShutdown(
             ResourceScope lifetime, Coordinator coordinator, Consumer<String> note)
             throws InterruptedException {
         CompletableFuture<String> failed = coordinator.logFailure();
         CompletableFuture<String> removed = coordinator.removed();
-        var _ = CompletableFuture.anyOf(failed, removed).thenRunAsync(lifetime::end, FAREWELL);
+        var _ =
+                CompletableFuture.anyOf(failed, removed)
+                        .thenRunAsync(lifetime::end, SHUTDOWN_DELAY);
         lifetime.await();
         if (removed.isDone()) {
             note.accept("Ended: %s.".formatted(removed.join()));
@@ -401,39 +417,39 @@ final class CoordinatorRunner {
     }
 
     private SavedAddresses addresses() {
-        return SavedAddresses.of(
-                place(),
+        return SavedAddresses.resolve(
+                dataPath(),
                 listen,
                 advertised,
                 new Endpoint("127.0.0.1", GatewayOptions.DEFAULT_PORT));
     }
 
     private CoordinatorOptions options(
-            Path folder, SavedAddresses addresses, String newId, @Nullable String joinThrough) {
-        Optional<LastKnownMembership> before = LastKnownMembership.read(folder);
-        Endpoint log = raft(before);
+            Path folder, SavedAddresses addresses, String defaultId, @Nullable String seedAddress) {
+        Optional<LastKnownMembership> previous = LastKnownMembership.read(folder);
+        Endpoint raftEndpoint = resolveRaftEndpoint(previous);
         List<String> gateways =
                 addresses.advertised().isEmpty() && addresses.listen().port() != 0
                         ? List.of(addresses.listen().advertised().toString())
                         : addresses.advertised();
         CoordinatorOptions options =
-                CoordinatorOptions.single(id(newId), folder)
-                        .withRaft(log.host(), log.port())
+                CoordinatorOptions.single(resolveId(defaultId), folder)
+                        .withRaft(raftEndpoint.host(), raftEndpoint.port())
                         .withAdvertised(gateways);
-        if (joinThrough != null) {
-            options = options.joining(joinThrough);
+        if (seedAddress != null) {
+            options = options.withJoinAddress(seedAddress);
         }
-        boolean waits = before.map(place -> !place.alone()).orElse(false);
-        return waits ? options.withStartTimeout(MAJORITY_MILLIS) : options;
+        boolean needsQuorum = previous.map(saved -> !saved.alone()).orElse(false);
+        return needsQuorum ? options.withStartTimeout(QUORUM_TIMEOUT_MILLIS) : options;
     }
 
-    private Endpoint raft(Optional<LastKnownMembership> before) {
-        Endpoint wanted = raft;
-        if (before.isPresent() && (wanted == null || wanted.port() == 0)) {
-            return Endpoint.parse(before.get().raft());
+    private Endpoint resolveRaftEndpoint(Optional<LastKnownMembership> previous) {
+        Endpoint requested = raft;
+        if (previous.isPresent() && (requested == null || requested.port() == 0)) {
+            return Endpoint.parse(previous.get().raftEndpoint());
         }
-        return wanted == null
+        return requested == null
                 ? new Endpoint("127.0.0.1", CoordinatorOptions.DEFAULT_RAFT_PORT)
-                : wanted;
+                : requested;
     }
 }

@@ -18,47 +18,46 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Asks each coordinator of a pool how it is, all at once. */
+/** Fetches the status of several coordinators in parallel. */
 final class CoordinatorStatuses {
     private static final Logger LOG = LoggerFactory.getLogger(CoordinatorStatuses.class);
 
-    /** One that takes longer counts as silent. */
-    private static final int ANSWER_SECONDS = 10;
+    private static final int TIMEOUT_SECONDS = 10;
 
     private CoordinatorStatuses() {}
 
     /**
-     * What they answer.
+     * Fetches the statuses.
      *
-     * @param addresses {@code host:port} each
-     * @return by address; empty for those that do not answer
+     * @param addresses each as {@code host:port}
+     * @return the status by address; empty for coordinators that do not respond in time
      */
-    static Map<String, Optional<PoolStatus>> ask(Collection<String> addresses, Transport transport)
-            throws InterruptedException {
-        List<String> all = List.copyOf(addresses);
-        Map<String, Optional<PoolStatus>> answers = new TreeMap<>();
-        try (ExecutorService calls = Executors.newVirtualThreadPerTaskExecutor()) {
-            List<Callable<PoolStatus>> questions =
-                    all.stream().map(at -> question(at, transport)).toList();
-            List<Future<PoolStatus>> asked =
-                    calls.invokeAll(questions, ANSWER_SECONDS, TimeUnit.SECONDS);
-            for (int i = 0; i < asked.size(); i++) {
-                answers.put(all.get(i), answer(asked.get(i)));
+    static Map<String, Optional<PoolStatus>> fetch(
+            Collection<String> addresses, Transport transport) throws InterruptedException {
+        List<String> targets = List.copyOf(addresses);
+        Map<String, Optional<PoolStatus>> statuses = new TreeMap<>();
+        try (ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor()) {
+            List<Callable<PoolStatus>> calls =
+                    targets.stream().map(address -> statusCall(address, transport)).toList();
+            List<Future<PoolStatus>> futures =
+                    executor.invokeAll(calls, TIMEOUT_SECONDS, TimeUnit.SECONDS);
+            for (int i = 0; i < futures.size(); i++) {
+                statuses.put(targets.get(i), resultOf(futures.get(i)));
             }
         }
-        return answers;
+        return statuses;
     }
 
-    private static Callable<PoolStatus> question(String address, Transport transport) {
+    private static Callable<PoolStatus> statusCall(String address, Transport transport) {
         return () -> PoolCalls.status(List.of(CoordinatorAddress.parse(address)), transport);
     }
 
-    private static Optional<PoolStatus> answer(Future<PoolStatus> asked)
+    private static Optional<PoolStatus> resultOf(Future<PoolStatus> future)
             throws InterruptedException {
         try {
-            return Optional.of(asked.get());
-        } catch (ExecutionException | CancellationException silent) {
-            LOG.debug("a coordinator does not say how it is", silent);
+            return Optional.of(future.get());
+        } catch (ExecutionException | CancellationException e) {
+            LOG.debug("a coordinator does not say how it is", e);
             return Optional.empty();
         }
     }

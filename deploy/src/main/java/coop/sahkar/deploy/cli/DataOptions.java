@@ -6,7 +6,7 @@ import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** Where a command keeps what must last. */
+/** The {@code --data} option: the base folder for persistent data. */
 final class DataOptions {
     @Option(
             names = "--data",
@@ -18,20 +18,20 @@ final class DataOptions {
             })
     private @Nullable Path data;
 
-    /** The folder that was named; null for the usual one. */
-    @Nullable Path named() {
+    /** The folder from the command line; null for the default. */
+    @Nullable Path explicitFolder() {
         return data;
     }
 
-    /** Where the folder for {@code part} is, or would be. */
-    Path place(String part) {
+    /** The absolute path of a subfolder, which may not exist. */
+    Path path(String subfolder) {
         Path base = data == null ? XdgFolders.data(System.getenv()) : data;
-        return base.resolve(part).toAbsolutePath();
+        return base.resolve(subfolder).toAbsolutePath();
     }
 
-    /** The folder for {@code part}, made if absent. */
-    Path folder(String part) {
-        Path folder = place(part);
+    /** Returns a subfolder, creating it if necessary. */
+    Path createFolder(String subfolder) {
+        Path folder = path(subfolder);
         try {
             return Files.createDirectories(folder);
         } catch (IOException e) {

@@ -45,16 +45,16 @@ import picocli.CommandLine.Parameters;
             "  sahkar demo --workers 2 --model other.gguf \"Once upon a time\""
         })
 final class DemoCommand extends Subcommand {
-    private static final int WORKERS = 3;
+    private static final int DEFAULT_WORKERS = 3;
     private static final int CHAOS_WORKERS = 5;
     private static final int CHAOS_STAGES = 3;
     private static final int CHAOS_ROUNDS = 3;
 
-    /** Of each KV cache: two sessions of a question and its answer, whose bytes are reserved. */
-    private static final int CHAOS_POSITIONS = 4096;
+    /** The size of each KV cache: two sessions, each with a prompt and the reserved completion. */
+    private static final int CHAOS_KV_POSITIONS = 4096;
 
-    private static final int MOST_WORKERS = 64;
-    private static final String BUNDLED = "models/sahkar-tiny/sahkar-tiny-Q8_0.gguf";
+    private static final int MAX_WORKERS = 64;
+    private static final String BUNDLED_MODEL = "models/sahkar-tiny/sahkar-tiny-Q8_0.gguf";
 
     @Option(
             names = "--workers",
@@ -99,12 +99,12 @@ final class DemoCommand extends Subcommand {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
-        int usual = chaos ? CHAOS_WORKERS : WORKERS;
-        int crew = workers == null ? usual : workers;
-        if (crew < 1 || crew > MOST_WORKERS) {
+        int defaultCount = chaos ? CHAOS_WORKERS : DEFAULT_WORKERS;
+        int workerCount = workers == null ? defaultCount : workers;
+        if (workerCount < 1 || workerCount > MAX_WORKERS) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--workers takes a number from 1 to %d.".formatted(MOST_WORKERS));
+                    "--workers takes a number from 1 to %d.".formatted(MAX_WORKERS));
         }
         if ((kills != null && kills < 1) || (tokens != null && tokens < 4)) {
             throw new CommandFailure(
@@ -114,37 +114,38 @@ final class DemoCommand extends Subcommand {
             throw new CommandFailure(ExitCode.USAGE, "--kills and --tokens go with --chaos.");
         }
         Time time = timeouts.time();
-        String chosen = model == null ? SahkarHome.folder().resolve(BUNDLED).toString() : model;
-        long begun = System.nanoTime();
+        String modelName =
+                model == null ? SahkarHome.folder().resolve(BUNDLED_MODEL).toString() : model;
+        long startNanos = System.nanoTime();
         try (ResourceScope lifetime = new ResourceScope()) {
-            ModelOrigin origin = open(chosen, lifetime);
+            ModelOrigin origin = openModel(modelName, lifetime);
             Path launcher = SahkarHome.launcher();
-            step("starting a coordinator");
+            reportStep("starting a coordinator");
             DemoPool pool = lifetime.add(DemoPool.start(policy(), null, time));
-            int stages = chaos ? Math.min(CHAOS_STAGES, crew) : crew;
+            int stages = chaos ? Math.min(CHAOS_STAGES, workerCount) : workerCount;
             reportLibrary(
                     pool.startWorkers(
                             launcher,
                             origin,
-                            new DemoPool.WorkerConfig(crew, 1),
+                            new DemoPool.WorkerConfig(workerCount, 1),
                             stages,
-                            this::step));
-            pool.publish(origin, stages, this::step);
+                            this::reportStep));
+            pool.publish(origin, stages, this::reportStep);
             if (!chaos && !prompt.isEmpty()) {
                 pool.freezePlacement();
             }
             note(
                     "demo: ready after %.1f s at %s"
-                            .formatted((System.nanoTime() - begun) / 1e9, pool.url()));
+                            .formatted((System.nanoTime() - startNanos) / 1e9, pool.url()));
             InferenceClient client = lifetime.add(pool.client());
             if (chaos) {
-                return strike(pool, client, lifetime);
+                return runChaos(pool, client, lifetime);
             }
             GenerationOptions greedy = GenerationOptions.builder().temperature(0).build();
             Conversation conversation = new Conversation(client, pool.modelId(), "", greedy);
             return prompt.isEmpty()
-                    ? stay(pool, conversation, lifetime)
-                    : answer(conversation, String.join(" ", prompt));
+                    ? runInteractive(pool, conversation, lifetime)
+                    : printCompletion(conversation, String.join(" ", prompt));
         } catch (DemoException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
@@ -158,51 +159,54 @@ final class DemoCommand extends Subcommand {
         }
     }
 
-    private ModelOrigin open(String named, ResourceScope lifetime) throws InterruptedException {
-        return lifetime.add(
-                ModelLocator.open(named, System.getenv(), line -> note("demo: " + line)));
-    }
-
-    /** Answers that outlive workers are short, so a second copy of each part needs little room. */
-    private Policy policy() {
-        return chaos ? Policy.DEFAULT.withKvPositions(CHAOS_POSITIONS) : Policy.DEFAULT;
-    }
-
-    private int strike(DemoPool pool, InferenceClient client, ResourceScope lifetime)
+    private ModelOrigin openModel(String modelName, ResourceScope lifetime)
             throws InterruptedException {
-        ChaosRunner struck =
+        return lifetime.add(
+                ModelLocator.open(modelName, System.getenv(), line -> note("demo: " + line)));
+    }
+
+    /**
+     * Chaos completions are short, so a small KV cache leaves memory for a replica of each shard.
+     */
+    private Policy policy() {
+        return chaos ? Policy.DEFAULT.withKvPositions(CHAOS_KV_POSITIONS) : Policy.DEFAULT;
+    }
+
+    private int runChaos(DemoPool pool, InferenceClient client, ResourceScope lifetime)
+            throws InterruptedException {
+        ChaosRunner injector =
                 lifetime.add(new ChaosRunner(pool, client, tokens == null ? 0 : tokens));
-        ChaosDemo show = lifetime.add(new ChaosDemo(struck, out(), this::note));
-        String question = String.join(" ", prompt);
-        int usual = question.isEmpty() ? Integer.MAX_VALUE : CHAOS_ROUNDS;
-        if (question.isEmpty() && kills == null) {
+        ChaosDemo demo = lifetime.add(new ChaosDemo(injector, out(), this::note));
+        String promptText = String.join(" ", prompt);
+        int defaultCount = promptText.isEmpty() ? Integer.MAX_VALUE : CHAOS_ROUNDS;
+        if (promptText.isEmpty() && kills == null) {
             note("Ctrl-C ends it.");
         }
-        return show.run(question, kills == null ? usual : kills);
+        return demo.run(promptText, kills == null ? defaultCount : kills);
     }
 
-    private void step(String what) {
-        note("demo: " + what + " ...");
+    private void reportStep(String step) {
+        note("demo: " + step + " ...");
     }
 
-    private int answer(Conversation conversation, String question) {
+    private int printCompletion(Conversation conversation, String promptText) {
         PrintWriter out = out();
         conversation.ask(
-                question,
+                promptText,
                 text -> {
                     out.print(text);
                     out.flush();
                 });
         out.println();
         out.flush();
-        conversation.last().map(CompletionStats::of).ifPresent(this::note);
+        conversation.lastCompletion().map(CompletionStats::format).ifPresent(this::note);
         return ExitCode.OK;
     }
 
-    private int stay(DemoPool pool, Conversation conversation, ResourceScope lifetime)
+    private int runInteractive(DemoPool pool, Conversation conversation, ResourceScope lifetime)
             throws IOException, InterruptedException {
         note("");
-        note(pool.picture());
+        note(pool.routeDiagram());
         note("");
         note(
                 "Try it from another terminal, or point any OpenAI client at %s/v1:"
@@ -213,20 +217,20 @@ final class DemoCommand extends Subcommand {
                     -d '{"model":"%s","stream":true,"temperature":0,"messages":[{"role":"user","content":"What is a worker?"}]}'
                   sahkar status --coordinator %s
                 """
-                        .formatted(pool.url(), name(pool.modelId()), pool.address()));
-        if (!StandardStreams.inputIsTerminal()) {
+                        .formatted(pool.url(), stripDigest(pool.modelId()), pool.address()));
+        if (!StandardStreams.isStdinTerminal()) {
             note("Running until Ctrl-C.");
             lifetime.await();
             return ExitCode.OK;
         }
-        ChatLoop loop = new ChatLoop(conversation, HistoryFile.ready(System.getenv()));
+        ChatLoop loop = new ChatLoop(conversation, HistoryFile.prepare(System.getenv()));
         return switch (loop.run()) {
             case DONE -> ExitCode.OK;
             case INTERRUPTED -> ExitCode.INTERRUPTED;
         };
     }
 
-    private static String name(String modelId) {
+    private static String stripDigest(String modelId) {
         return modelId.substring(0, Math.max(0, modelId.indexOf('@')));
     }
 }

@@ -19,44 +19,48 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /**
- * What is wrong with a machine and its pool, a function of what was seen. Within one urgency causes
- * come before what follows from them: a full disk ends a coordinator, and then none answers.
+ * Derives the findings of {@code sahkar doctor} from a {@link HealthSnapshot} snapshot, without
+ * I/O. Within one urgency, causes come before their effects: a full disk stops a coordinator, which
+ * is then unreachable.
  */
 final class Diagnosis {
-    private static final long FULL_BYTES = 64L << 20;
-    private static final long SCARCE_BYTES = 2L << 30;
-    private static final long CLOCK_OFF_MILLIS = 5 * 60_000;
-    private static final long CLOCK_DRIFTS_MILLIS = 30_000;
+    private static final long DISK_FULL_BYTES = 64L << 20;
+    private static final long DISK_LOW_BYTES = 2L << 30;
+    private static final long CLOCK_SKEW_ERROR_MILLIS = 5 * 60_000;
+    private static final long CLOCK_SKEW_WARN_MILLIS = 30_000;
 
-    /** Certificates are renewed ten days before they end; one that is not has a reason. */
-    private static final Duration NOT_RENEWED = Duration.ofDays(9);
+    /**
+     * Certificates are renewed ten days before expiry, so less validity than this means that
+     * renewal is failing.
+     */
+    private static final Duration RENEWAL_OVERDUE = Duration.ofDays(9);
 
-    private static final Duration OLD_BACKUP = Duration.ofHours(49);
-    private static final int RESTLESS = 4;
+    private static final Duration MAX_BACKUP_AGE = Duration.ofHours(49);
+    private static final int FLAPPING_CONNECTS = 4;
 
-    private final HealthSnapshot seen;
+    private final HealthSnapshot snapshot;
     private final List<Finding> findings = new ArrayList<>();
 
-    private Diagnosis(HealthSnapshot seen) {
-        this.seen = seen;
+    private Diagnosis(HealthSnapshot snapshot) {
+        this.snapshot = snapshot;
     }
 
-    /** Everything that is wrong, the most urgent first. */
-    static List<Finding> of(HealthSnapshot seen) {
-        Diagnosis diagnosis = new Diagnosis(seen);
-        diagnosis.disks();
-        seen.coordinators().forEach(diagnosis::clock);
-        diagnosis.certificates();
-        diagnosis.refused();
-        if (seen.pool().isEmpty()) {
-            diagnosis.unanswered(seen.unanswered());
+    /** Returns all findings, most urgent first. */
+    static List<Finding> of(HealthSnapshot snapshot) {
+        Diagnosis diagnosis = new Diagnosis(snapshot);
+        diagnosis.checkDisks();
+        snapshot.coordinators().forEach(diagnosis::checkClock);
+        diagnosis.checkCertificateExpiry();
+        diagnosis.checkRejectedCertificates();
+        if (snapshot.pool().isEmpty()) {
+            diagnosis.reportUnreachable(snapshot.connectionError());
         }
-        seen.others().forEach(diagnosis::silent);
-        seen.pool().ifPresent(diagnosis::pool);
-        diagnosis.failingModels();
-        seen.coordinators().forEach(diagnosis::version);
-        seen.pool().ifPresent(diagnosis::workerVersions);
-        diagnosis.backups();
+        snapshot.peers().forEach(diagnosis::checkPeer);
+        snapshot.pool().ifPresent(diagnosis::checkPool);
+        diagnosis.checkFailingModels();
+        snapshot.coordinators().forEach(diagnosis::checkCoordinatorVersion);
+        snapshot.pool().ifPresent(diagnosis::checkWorkerVersions);
+        diagnosis.checkBackups();
         return diagnosis.findings.stream().sorted(Comparator.comparing(Finding::urgency)).toList();
     }
 
@@ -64,25 +68,25 @@ final class Diagnosis {
         findings.add(Finding.of(urgency, fault, values));
     }
 
-    private static String withoutEnd(String sentence) {
-        return sentence.replaceFirst("\\.$", "");
+    private static String stripPeriod(String message) {
+        return message.replaceFirst("\\.$", "");
     }
 
-    private void unanswered(String sentence) {
-        String mend = FindingType.UNANSWERED.mend();
-        if (sentence.contains("speaks encrypted only")) {
-            mend = "sahkar doctor --ca FILE";
-        } else if (sentence.contains("nothing listens there")) {
-            mend = FindingType.COORDINATOR_SILENT.mend();
+    private void reportUnreachable(String message) {
+        String remedy = FindingType.UNANSWERED.remedy();
+        if (message.contains("speaks encrypted only")) {
+            remedy = "sahkar doctor --ca FILE";
+        } else if (message.contains("nothing listens there")) {
+            remedy = FindingType.COORDINATOR_SILENT.remedy();
         }
-        Map<String, Object> reason = Map.of("reason", withoutEnd(sentence));
-        findings.add(Finding.of(Urgency.NOW, FindingType.UNANSWERED, mend, reason));
+        Map<String, Object> reason = Map.of("reason", stripPeriod(message));
+        findings.add(Finding.of(Urgency.NOW, FindingType.UNANSWERED, remedy, reason));
     }
 
-    private void disks() {
-        for (HealthSnapshot.Disk disk : seen.disks()) {
-            if (disk.freeBytes() < SCARCE_BYTES) {
-                boolean full = disk.freeBytes() < FULL_BYTES;
+    private void checkDisks() {
+        for (HealthSnapshot.Disk disk : snapshot.disks()) {
+            if (disk.freeBytes() < DISK_LOW_BYTES) {
+                boolean full = disk.freeBytes() < DISK_FULL_BYTES;
                 add(
                         full ? Urgency.NOW : Urgency.SOON,
                         full ? FindingType.DISK_FULL : FindingType.DISK_FILLS,
@@ -91,36 +95,36 @@ final class Diagnosis {
         }
     }
 
-    private void clock(PoolStatus pool) {
+    private void checkClock(PoolStatus pool) {
         if (pool.getUnixMillis() == 0) {
             return;
         }
-        long ahead = seen.now().toEpochMilli() - pool.getUnixMillis();
-        long off = Math.abs(ahead);
-        if (off >= CLOCK_DRIFTS_MILLIS) {
+        long ahead = snapshot.now().toEpochMilli() - pool.getUnixMillis();
+        long skew = Math.abs(ahead);
+        if (skew >= CLOCK_SKEW_WARN_MILLIS) {
             add(
-                    off >= CLOCK_OFF_MILLIS ? Urgency.NOW : Urgency.LATER,
+                    skew >= CLOCK_SKEW_ERROR_MILLIS ? Urgency.NOW : Urgency.LATER,
                     ahead > 0 ? FindingType.CLOCK_AHEAD : FindingType.CLOCK_BEHIND,
-                    Map.of("off_millis", off, "coordinator", pool.getCoordinatorId()));
+                    Map.of("off_millis", skew, "coordinator", pool.getCoordinatorId()));
         }
     }
 
-    private void certificates() {
-        for (HealthSnapshot.Certificate certificate : seen.certificates()) {
-            Duration left = Duration.between(seen.now(), certificate.ends());
-            if (left.compareTo(NOT_RENEWED) < 0) {
-                boolean over = left.isNegative();
+    private void checkCertificateExpiry() {
+        for (HealthSnapshot.Certificate certificate : snapshot.certificates()) {
+            Duration remaining = Duration.between(snapshot.now(), certificate.expiresAt());
+            if (remaining.compareTo(RENEWAL_OVERDUE) < 0) {
+                boolean expired = remaining.isNegative();
                 add(
-                        over ? Urgency.NOW : Urgency.SOON,
-                        over ? FindingType.CERTIFICATE_EXPIRED : FindingType.CERTIFICATE_ENDS,
-                        Map.of("node", certificate.node(), "day", day(certificate.ends())));
+                        expired ? Urgency.NOW : Urgency.SOON,
+                        expired ? FindingType.CERTIFICATE_EXPIRED : FindingType.CERTIFICATE_ENDS,
+                        Map.of("node", certificate.node(), "day", day(certificate.expiresAt())));
             }
         }
     }
 
-    private void refused() {
-        for (HealthSnapshot.Certificate certificate : seen.refused()) {
-            if (certificate.ends().isAfter(seen.now())) {
+    private void checkRejectedCertificates() {
+        for (HealthSnapshot.Certificate certificate : snapshot.rejectedCertificates()) {
+            if (certificate.expiresAt().isAfter(snapshot.now())) {
                 String folder = certificate.folder().toString();
                 add(
                         Urgency.NOW,
@@ -130,39 +134,44 @@ final class Diagnosis {
         }
     }
 
-    private static String day(Instant at) {
-        return HumanFormat.moment(at.toEpochMilli()).replaceFirst("T.*", "");
+    private static String day(Instant instant) {
+        return HumanFormat.timestamp(instant.toEpochMilli()).replaceFirst("T.*", "");
     }
 
-    private void pool(PoolStatus pool) {
+    private void checkPool(PoolStatus pool) {
         if (pool.getLeaderId().isEmpty()) {
             add(
                     Urgency.NOW,
                     FindingType.NO_MAJORITY,
                     Map.of("coordinator", pool.getCoordinatorId()));
         }
-        LayerCoverage holders = new LayerCoverage(pool);
-        boolean lacks = !holders.missing().isEmpty();
-        pool.getWorkersList().forEach(worker -> excluded(worker, lacks));
-        for (Layers blocks : holders.missing()) {
-            String why = why(pool, blocks.modelId());
+        LayerCoverage coverage = new LayerCoverage(pool);
+        boolean layersMissing = !coverage.missing().isEmpty();
+        pool.getWorkersList().forEach(worker -> checkExcluded(worker, layersMissing));
+        for (Layers blocks : coverage.missing()) {
+            String reason = unservedReason(pool, blocks.modelId());
             Map<String, Object> values =
-                    Map.of("blocks", blocks.spans(), "model", blocks.model(), "reason", why);
-            findings.add(Finding.of(Urgency.NOW, FindingType.BLOCKS_UNSERVED, served(why), values));
+                    Map.of("blocks", blocks.spans(), "model", blocks.modelName(), "reason", reason);
+            findings.add(
+                    Finding.of(
+                            Urgency.NOW,
+                            FindingType.BLOCKS_UNSERVED,
+                            remedyForUnserved(reason),
+                            values));
         }
-        for (Layers blocks : holders.single()) {
+        for (Layers blocks : coverage.unreplicated()) {
             add(
                     Urgency.SOON,
                     FindingType.BLOCKS_AT_ONE_WORKER,
-                    Map.of("blocks", blocks.spans(), "model", blocks.model()));
+                    Map.of("blocks", blocks.spans(), "model", blocks.modelName()));
         }
-        pool.getWorkersList().forEach(this::worker);
+        pool.getWorkersList().forEach(this::checkWorker);
     }
 
     /** Each coordinator knows only the failures of its own requests. */
-    private void failingModels() {
+    private void checkFailingModels() {
         SortedMap<String, String> causes = new TreeMap<>();
-        seen.coordinators().stream()
+        snapshot.coordinators().stream()
                 .flatMap(pool -> pool.getModelsList().stream())
                 .filter(model -> !model.getFault().isEmpty())
                 .forEach(model -> causes.putIfAbsent(model.getModelId(), model.getFault()));
@@ -170,17 +179,21 @@ final class Diagnosis {
                 add(
                         Urgency.NOW,
                         FindingType.MODEL_FAILING,
-                        Map.of("model", StatusReport.name(modelId), "reason", withoutEnd(cause))));
+                        Map.of(
+                                "model",
+                                StatusReport.modelName(modelId),
+                                "reason",
+                                stripPeriod(cause))));
     }
 
-    private void silent(String address, Optional<PoolStatus> answer) {
-        if (answer.isEmpty()) {
+    private void checkPeer(String address, Optional<PoolStatus> status) {
+        if (status.isEmpty()) {
             add(Urgency.SOON, FindingType.COORDINATOR_SILENT, Map.of("address", address));
         }
     }
 
-    private void version(PoolStatus pool) {
-        if (!pool.getSoftware().equals(seen.software())) {
+    private void checkCoordinatorVersion(PoolStatus pool) {
+        if (!pool.getSoftware().equals(snapshot.software())) {
             add(
                     Urgency.LATER,
                     FindingType.COORDINATOR_VERSION,
@@ -190,19 +203,21 @@ final class Diagnosis {
                             "version",
                             pool.getSoftware(),
                             "own_version",
-                            seen.software()));
+                            snapshot.software()));
         }
     }
 
-    private void workerVersions(PoolStatus pool) {
-        SortedMap<String, Integer> others = new TreeMap<>();
+    private void checkWorkerVersions(PoolStatus pool) {
+        SortedMap<String, Integer> countByVersion = new TreeMap<>();
         for (WorkerStatus worker : pool.getWorkersList()) {
             String software = worker.getHello().getSoftware();
-            if (worker.getPresent() && !software.isEmpty() && !software.equals(seen.software())) {
-                others.merge(software, 1, Integer::sum);
+            if (worker.getPresent()
+                    && !software.isEmpty()
+                    && !software.equals(snapshot.software())) {
+                countByVersion.merge(software, 1, Integer::sum);
             }
         }
-        others.forEach((version, workers) ->
+        countByVersion.forEach((version, workers) ->
                 add(
                         Urgency.LATER,
                         FindingType.WORKER_VERSION,
@@ -212,60 +227,68 @@ final class Diagnosis {
                                 "version",
                                 version,
                                 "own_version",
-                                seen.software())));
+                                snapshot.software())));
     }
 
-    /** Why blocks of the model are not served, without what is said of them already. */
-    private static String why(PoolStatus pool, String modelId) {
+    /**
+     * The coordinator's explanation for a model's unserved layers, without the leading sentence
+     * that lists them.
+     */
+    private static String unservedReason(PoolStatus pool, String modelId) {
         return pool.getModelsList().stream()
                 .filter(model -> model.getModelId().equals(modelId))
                 .map(ModelCoverage::getExplanation)
-                .map(said ->
-                        said.replaceFirst("^No worker serves .*? \\(\\d+ in all\\)\\.\\s*", ""))
-                .map(Diagnosis::withoutEnd)
+                .map(explanation ->
+                        explanation.replaceFirst(
+                                "^No worker serves .*? \\(\\d+ in all\\)\\.\\s*", ""))
+                .map(Diagnosis::stripPeriod)
                 .findFirst()
                 .orElse("");
     }
 
-    /** How blocks come to be served that are not, by the reason for that. */
-    private static String served(String why) {
-        if (why.contains("no publisher offers")) {
+    /** Picks the remedy for unserved layers by matching the coordinator's explanation. */
+    private static String remedyForUnserved(String reason) {
+        if (reason.contains("no publisher offers")) {
             return "sahkar publish FILE, once more, or start those workers again";
         }
-        if (why.contains(" failed with ")) {
+        if (reason.contains(" failed with ")) {
             return "sahkar doctor, on that worker's machine";
         }
-        if (why.contains(", is away")) {
+        if (reason.contains(", is away")) {
             return "start that worker again, or another: sahkar worker";
         }
-        boolean comes =
-                Stream.of(" is fetching ", " is loading ", "in a moment").anyMatch(why::contains);
-        return comes
+        boolean inProgress =
+                Stream.of(" is fetching ", " is loading ", "in a moment")
+                        .anyMatch(reason::contains);
+        return inProgress
                 ? "wait; sahkar status shows how far it is"
-                : FindingType.BLOCKS_UNSERVED.mend();
+                : FindingType.BLOCKS_UNSERVED.remedy();
     }
 
-    /** That of another machine matters where blocks are lacking: it may be why. */
-    private void excluded(WorkerStatus worker, boolean lacks) {
+    /**
+     * Reports another machine's excluded worker only if layers are missing, since it may be the
+     * cause.
+     */
+    private void checkExcluded(WorkerStatus worker, boolean layersMissing) {
         String id = worker.getHello().getWorkerId();
-        boolean own = id.equals(seen.workerId());
-        if (!worker.getExcluded().isEmpty() && (own || lacks)) {
+        boolean local = id.equals(snapshot.workerId());
+        if (!worker.getExcluded().isEmpty() && (local || layersMissing)) {
             add(
-                    lacks ? Urgency.NOW : Urgency.SOON,
-                    own ? FindingType.OWN_WORKER_EXCLUDED : FindingType.WORKER_EXCLUDED,
-                    Map.of("worker", id, "reason", withoutEnd(worker.getExcluded())));
+                    layersMissing ? Urgency.NOW : Urgency.SOON,
+                    local ? FindingType.OWN_WORKER_EXCLUDED : FindingType.WORKER_EXCLUDED,
+                    Map.of("worker", id, "reason", stripPeriod(worker.getExcluded())));
         }
     }
 
-    private void worker(WorkerStatus worker) {
+    private void checkWorker(WorkerStatus worker) {
         String id = worker.getHello().getWorkerId();
-        if (worker.getAttachments() >= RESTLESS) {
+        if (worker.getAttachments() >= FLAPPING_CONNECTS) {
             add(
                     Urgency.SOON,
                     FindingType.WORKER_RESTLESS,
                     Map.of("worker", id, "times", worker.getAttachments()));
         }
-        if (!id.equals(seen.workerId())) {
+        if (!id.equals(snapshot.workerId())) {
             return;
         }
         String endpoint = worker.getHello().getEndpoint();
@@ -273,32 +296,32 @@ final class Diagnosis {
         if (worker.getReach() == ReachState.REACH_STATE_UNREACHABLE) {
             add(Urgency.SOON, FindingType.WORKER_UNREACHABLE, address);
         } else if (worker.getReach() == ReachState.REACH_STATE_RELAYED) {
-            boolean hidden = Endpoint.hidden(endpoint);
+            boolean loopback = Endpoint.isLoopbackLiteral(endpoint);
             add(
                     Urgency.LATER,
-                    hidden ? FindingType.WORKER_AT_LOOPBACK : FindingType.WORKER_RELAYED,
+                    loopback ? FindingType.WORKER_AT_LOOPBACK : FindingType.WORKER_RELAYED,
                     address);
         }
-        long promised = worker.getHello().getMemoryBytes();
-        long there = seen.machine().memoryBytes();
-        if (promised > there) {
+        long offeredBytes = worker.getHello().getMemoryBytes();
+        long physicalBytes = snapshot.machine().memoryBytes();
+        if (offeredBytes > physicalBytes) {
             add(
                     Urgency.SOON,
                     FindingType.MEMORY_PROMISED,
-                    Map.of("promised_bytes", promised, "memory_bytes", there));
+                    Map.of("promised_bytes", offeredBytes, "memory_bytes", physicalBytes));
         }
     }
 
-    private void backups() {
-        if (!seen.coordinates()) {
+    private void checkBackups() {
+        if (!snapshot.expectsBackup()) {
             return;
         }
-        if (seen.backup().isEmpty()) {
+        if (snapshot.backup().isEmpty()) {
             add(Urgency.LATER, FindingType.BACKUP_MISSING, Map.of());
             return;
         }
-        Instant newest = seen.backup().get();
-        if (Duration.between(newest, seen.now()).compareTo(OLD_BACKUP) > 0) {
+        Instant newest = snapshot.backup().get();
+        if (Duration.between(newest, snapshot.now()).compareTo(MAX_BACKUP_AGE) > 0) {
             add(Urgency.LATER, FindingType.BACKUP_OLD, Map.of("day", day(newest)));
         }
     }

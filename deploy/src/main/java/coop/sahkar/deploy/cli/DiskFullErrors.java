@@ -10,55 +10,56 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
-/** The system says that a disk is full, and not which: this looks, and says it. */
+/** Adds the affected folder to the operating system's disk-full errors, which do not name it. */
 final class DiskFullErrors {
-    private static final List<String> SIGNS =
+    private static final List<String> OS_MESSAGES =
             List.of("No space left on device", "Disk quota exceeded");
 
-    /** A disk with less is full to whoever wants to write to it. */
-    private static final long LEAST_BYTES = 1 << 20;
+    /** A disk with less free space counts as full. */
+    private static final long MIN_FREE_BYTES = 1 << 20;
 
     private DiskFullErrors() {}
 
-    /** Whether a sentence tells of a full disk, but of no place. */
-    static boolean unnamed(@Nullable String sentence) {
-        return sentence != null
-                && SIGNS.stream().anyMatch(sentence::contains)
-                && !sentence.contains("/");
+    /** True if the message reports a full disk without naming a path. */
+    static boolean lacksPath(@Nullable String message) {
+        return message != null
+                && OS_MESSAGES.stream().anyMatch(message::contains)
+                && !message.contains("/");
     }
 
-    /** Where a command writes. */
-    static List<Path> places(CommandSpec command, Map<String, String> environment) {
+    /** The folders that a command may write to. */
+    static List<Path> writeFolders(CommandSpec command, Map<String, String> environment) {
         OptionSpec data = command.findOption("--data");
         return Stream.of(
                         data == null ? null : data.<Path>getValue(),
                         XdgFolders.data(environment),
                         Path.of(System.getProperty("java.io.tmpdir")),
                         Path.of(""))
-                .filter(place -> place != null)
+                .filter(folder -> folder != null)
                 .map(Path::toAbsolutePath)
                 .distinct()
                 .toList();
     }
 
-    /** The sentence with the places that are full, and what helps. */
-    static String named(String sentence, List<Path> places) {
+    /** Extends the message with the folders that are full and a remedy. */
+    static String withFullFolders(String message, List<Path> folders) {
         String full =
-                places.stream()
-                        .filter(place -> existing(place).toFile().getUsableSpace() < LEAST_BYTES)
+                folders.stream()
+                        .filter(folder ->
+                                nearestExisting(folder).toFile().getUsableSpace() < MIN_FREE_BYTES)
                         .map(Path::toString)
                         .collect(Collectors.joining(" and "));
         return "%s: make room %s, or name a folder on another disk with --data."
                 .formatted(
-                        sentence.replaceFirst("\\.$", ""),
+                        message.replaceFirst("\\.$", ""),
                         full.isEmpty() ? "where this writes" : "for " + full);
     }
 
-    private static Path existing(Path place) {
-        Path there = place;
-        while (!Files.exists(there) && there.getParent() != null) {
-            there = there.getParent();
+    private static Path nearestExisting(Path folder) {
+        Path current = folder;
+        while (!Files.exists(current) && current.getParent() != null) {
+            current = current.getParent();
         }
-        return there;
+        return current;
     }
 }

@@ -34,12 +34,12 @@ final class DoctorCommand extends Subcommand {
                     "Where this machine's coordinator keeps backups, if it was started with --backup.")
     private @Nullable Path backups;
 
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Override
     public Integer call() throws InterruptedException {
-        List<Finding> findings = Diagnosis.of(look());
-        form.print(
+        List<Finding> findings = Diagnosis.of(takeSnapshot());
+        output.print(
                 out(), () -> findings.stream().map(Finding::fields).toList(), () -> text(findings));
         boolean urgent = findings.stream().anyMatch(f -> f.urgency() == Urgency.NOW);
         return urgent ? ExitCode.FAILED : ExitCode.OK;
@@ -49,57 +49,70 @@ final class DoctorCommand extends Subcommand {
         return findings.isEmpty()
                 ? "Nothing is wrong that can be seen from here."
                 : findings.stream()
-                        .map(found ->
+                        .map(finding ->
                                 "%-6s%s.%n      -> %s"
-                                        .formatted(found.urgency(), found.what(), found.mend()))
+                                        .formatted(
+                                                finding.urgency(),
+                                                finding.message(),
+                                                finding.remedy()))
                         .collect(Collectors.joining(System.lineSeparator()));
     }
 
-    private HealthSnapshot look() throws InterruptedException {
-        Path named = pool.data();
-        Path data = (named == null ? XdgFolders.data(System.getenv()) : named).toAbsolutePath();
+    private HealthSnapshot takeSnapshot() throws InterruptedException {
+        Path explicit = pool.data();
+        Path data =
+                (explicit == null ? XdgFolders.data(System.getenv()) : explicit).toAbsolutePath();
         Optional<PoolStatus> status = Optional.empty();
-        String unanswered = "";
+        String connectionError = "";
         try {
             status = Optional.of(PoolCalls.status(pool.addresses(), pool.transport()));
-        } catch (CommandFailure away) {
-            unanswered = String.valueOf(away.getMessage());
+        } catch (CommandFailure unreachable) {
+            connectionError = String.valueOf(unreachable.getMessage());
         }
-        return HealthSnapshot.here(
+        return HealthSnapshot.collect(
                 data,
                 backups == null ? data.resolve("backups") : backups,
                 VersionCommand.software(),
-                unanswered,
+                connectionError,
                 status,
-                status.isEmpty() ? Map.of() : others(status.get()),
-                status.isEmpty() ? _ -> false : this::refused);
+                status.isEmpty() ? Map.of() : peerStatuses(status.get()),
+                status.isEmpty() ? _ -> false : this::isCertificateRejected);
     }
 
-    /** Whether a coordinator that answers everybody does not answer a node of this machine. */
-    private boolean refused(Path node) {
+    /**
+     * True if a call with this local node's certificate fails although the pool accepts anonymous
+     * calls.
+     */
+    private boolean isCertificateRejected(Path node) {
         try {
-            var _ = PoolCalls.status(pool.addresses(), NodeMembership.in(node).transport());
+            var _ = PoolCalls.status(pool.addresses(), NodeMembership.load(node).transport());
             return false;
-        } catch (CommandFailure no) {
+        } catch (CommandFailure rejected) {
             return true;
         }
     }
 
-    /** The other coordinators, as far as somebody tells where they are. */
-    private Map<String, Optional<PoolStatus>> others(PoolStatus first) throws InterruptedException {
+    /**
+     * The status of the other coordinators, from the group's member list or else from the
+     * configured addresses.
+     */
+    private Map<String, Optional<PoolStatus>> peerStatuses(PoolStatus first)
+            throws InterruptedException {
         List<String> addresses;
         try {
             GroupRequest request = GroupRequest.getDefaultInstance();
             addresses =
-                    ClusterOptions.gateways(ClusterOptions.first(pool, it -> it.group(request)));
-        } catch (CommandFailure forOperators) {
+                    ClusterOptions.gateways(
+                            ClusterOptions.callFirst(pool, stub -> stub.group(request)));
+        } catch (CommandFailure notOperator) {
             addresses = pool.addresses().stream().map(CoordinatorAddress::toString).toList();
         }
-        Map<String, Optional<PoolStatus>> answers =
-                CoordinatorStatuses.ask(addresses, pool.transport());
-        String known = first.getCoordinatorId();
-        answers.values()
-                .removeIf(one -> one.map(PoolStatus::getCoordinatorId).equals(Optional.of(known)));
-        return answers;
+        Map<String, Optional<PoolStatus>> statuses =
+                CoordinatorStatuses.fetch(addresses, pool.transport());
+        String firstId = first.getCoordinatorId();
+        statuses.values()
+                .removeIf(status ->
+                        status.map(PoolStatus::getCoordinatorId).equals(Optional.of(firstId)));
+        return statuses;
     }
 }

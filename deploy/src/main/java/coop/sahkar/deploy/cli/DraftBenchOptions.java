@@ -17,88 +17,88 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** What {@code sahkar bench --drafts} takes. */
+/** The options and runner of {@code sahkar bench --drafts}, the speculative decoding benchmark. */
 final class DraftBenchOptions {
     private static final String BUNDLED_DRAFT = "models/sahkar-tiny/sahkar-tiny-draft-F16.gguf";
-    private static final int ANSWER_TOKENS = 120;
+    private static final int DEFAULT_TOKENS = 120;
 
-    /** Until the JVMs have compiled what a token passes through. */
+    /** Enough for the JIT to compile the token path. */
     private static final int WARM_UP_ROUNDS = 1;
 
     @Option(
             names = "--drafts",
             description =
                     "Instead of one answer of random weights, measure answers of the bundled model, or of --model, with drafts beside the same without: first with guesses from their own text, then with those of a draft model, too. Drafts are for workers that are far from each other: add --delay 25.")
-    private boolean wanted;
+    private boolean enabled;
 
     @Option(
             names = "--draft-model",
             paramLabel = "FILE.gguf",
             description =
                     "With --drafts and --model: a small model with the same tokens, which guesses for it.")
-    private @Nullable Path named;
+    private @Nullable Path draftModelFile;
 
     /**
-     * How the questions are asked.
+     * The benchmark's parameters.
      *
-     * @param tokens of an answer at most; null: as usual
-     * @param delayMillis that each message between two workers takes on its way
-     * @param rounds of all questions
+     * @param tokens the maximum completion length; null for the default
+     * @param delayMillis the one-way delay between workers
+     * @param rounds how often all prompts are run
      */
     record Workload(
             Optional<Path> draftModel, @Nullable Integer tokens, int delayMillis, int rounds) {}
 
-    boolean wanted() {
-        return wanted;
+    boolean enabled() {
+        return enabled;
     }
 
-    void check(boolean modelNamed) {
-        if (named != null && !(wanted && modelNamed)) {
+    void validate(boolean hasModel) {
+        if (draftModelFile != null && !(enabled && hasModel)) {
             throw new CommandFailure(
                     ExitCode.USAGE, "--draft-model goes with --drafts and --model.");
         }
-        ModelFile.check(named);
+        ModelFile.requireReadable(draftModelFile);
     }
 
-    /** The bundled model has one of its own. */
+    /** The bundled model comes with its own draft model. */
     Optional<Path> draftModel(boolean bundled) {
         return bundled
                 ? Optional.of(SahkarHome.folder().resolve(BUNDLED_DRAFT))
-                : Optional.ofNullable(named);
+                : Optional.ofNullable(draftModelFile);
     }
 
     /**
-     * Measures.
+     * Runs the benchmark.
      *
-     * @param crew at least one worker for each stage
-     * @return by what the guesses came from
+     * @param workers at least one worker per stage
+     * @return the results by the source of the draft tokens
      */
     Map<String, DraftBench.Result> measure(
-            Path model, DemoPool.WorkerConfig crew, Workload asked, Consumer<String> steps)
+            Path model, DemoPool.WorkerConfig workers, Workload workload, Consumer<String> steps)
             throws InterruptedException {
         Map<String, DraftBench.Result> results = new LinkedHashMap<>();
         try (ResourceScope lifetime = new ResourceScope()) {
             DemoPool pool = lifetime.add(DemoPool.start(Policy.DEFAULT));
-            pool.serve(SahkarHome.launcher(), model, crew, crew.workers(), steps);
+            pool.serve(SahkarHome.launcher(), model, workers, workers.workers(), steps);
             InferenceClient client = lifetime.add(pool.client());
             DraftBench bench =
                     new DraftBench(
                             client,
                             pool.modelId(),
-                            Objects.requireNonNullElse(asked.tokens(), ANSWER_TOKENS));
+                            Objects.requireNonNullElse(workload.tokens(), DEFAULT_TOKENS));
             steps.accept("warming up");
             var _ = bench.run(WARM_UP_ROUNDS);
-            pool.delay(asked.delayMillis());
+            pool.setDelay(workload.delayMillis());
             steps.accept("measuring drafts from the text");
-            results.put("from the text", bench.run(asked.rounds()));
-            if (asked.draftModel().isPresent()) {
+            results.put("from the text", bench.run(workload.rounds()));
+            if (workload.draftModel().isPresent()) {
                 steps.accept("loading the draft model");
-                pool.delay(0);
-                lifetime.add(DemoDraftModel.give(pool, asked.draftModel().get()));
+                pool.setDelay(0);
+                lifetime.add(DemoDraftModel.publish(pool, workload.draftModel().get()));
                 var _ = bench.run(WARM_UP_ROUNDS);
-                pool.delay(asked.delayMillis());
+                pool.setDelay(workload.delayMillis());
                 steps.accept("measuring drafts of the draft model, too");
-                results.put("from a draft model, too", bench.run(asked.rounds()));
+                results.put("from a draft model, too", bench.run(workload.rounds()));
             }
             return results;
         } catch (DemoException | InferenceException e) {
@@ -106,17 +106,17 @@ final class DraftBenchOptions {
         }
     }
 
-    /** The results for people. */
+    /** Formats the results as a table. */
     static String table(Map<String, DraftBench.Result> results) {
         Table table =
                 new Table(
                         "drafts", "without, tok/s", "with, tok/s", "ratio", "middle half", "pairs");
-        results.forEach((what, result) -> table.row(result.speeds().cells(what)));
+        results.forEach((source, result) -> table.row(result.speeds().cells(source)));
         StringBuilder text = new StringBuilder(table.toString()).append('\n');
-        results.forEach((what, result) ->
+        results.forEach((source, result) ->
                 text.append(
                         "%s: %d of %d answers said the same with and without drafts%n"
-                                .formatted(what, result.same(), result.speeds().base().size())));
+                                .formatted(source, result.same(), result.speeds().base().size())));
         return text.toString();
     }
 }

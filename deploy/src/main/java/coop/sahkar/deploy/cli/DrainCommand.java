@@ -44,18 +44,18 @@ final class DrainCommand extends Subcommand {
 
     @Override
     public Integer call() throws InterruptedException {
-        Path folder = data.folder("worker");
+        Path folder = data.createFolder("worker");
         ProcessHandle worker =
-                runningIn(folder)
+                workerPid(folder)
                         .flatMap(ProcessHandle::of)
                         .orElseThrow(() ->
                                 new CommandFailure(
                                         ExitCode.FAILED,
                                         "No worker runs on the data folder %s; --data names another."
                                                 .formatted(folder)));
-        String id = WorkerIdentity.known(folder).orElse("");
+        String id = WorkerIdentity.readId(folder).orElse("");
         Optional<PoolStatus> before = status();
-        before.flatMap(now -> only(now, id)).ifPresent(this::note);
+        before.flatMap(status -> unreplicatedWarning(status, id)).ifPresent(this::note);
         if (!worker.supportsNormalTermination()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -72,33 +72,34 @@ final class DrainCommand extends Subcommand {
             return ExitCode.OK;
         }
         note("The worker (process %d) hands over what runs on it".formatted(worker.pid()));
-        awaitEnd(worker);
-        note(left(before, status(), id));
+        awaitExit(worker);
+        note(resultMessage(before, status(), id));
         return ExitCode.OK;
     }
 
-    /** The pool as a coordinator sees it; who leaves does not depend on one. */
+    /** The pool status; empty if no coordinator is reachable, since draining does not need one. */
     private Optional<PoolStatus> status() {
         try {
-            PoolOptions its = pool.at(data.named());
-            return Optional.of(PoolCalls.status(its.addresses(), its.transport()));
-        } catch (CommandFailure away) {
+            PoolOptions options = pool.withDataFolder(data.explicitFolder());
+            return Optional.of(PoolCalls.status(options.addresses(), options.transport()));
+        } catch (CommandFailure unreachable) {
             return Optional.empty();
         }
     }
 
-    /** What would be missing without the worker. */
-    static Optional<String> only(PoolStatus now, String id) {
-        List<Layers> only = new LayerCoverage(now).onlyAt(id);
-        return only.isEmpty()
+    /** Warns about the layers that only this worker serves. */
+    static Optional<String> unreplicatedWarning(PoolStatus status, String id) {
+        List<Layers> unreplicated = new LayerCoverage(status).servedOnlyBy(id);
+        return unreplicated.isEmpty()
                 ? Optional.empty()
                 : Optional.of(
                         "Only this worker serves %s, and would be missed: it goes on until others do, as long as it has time"
-                                .formatted(joined(only)));
+                                .formatted(join(unreplicated)));
     }
 
-    /** What became of that; "It has left" and no more only if nothing is missing for it. */
-    static String left(Optional<PoolStatus> before, Optional<PoolStatus> after, String id) {
+    /** Reports that the worker has left, and any layers that are unserved as a result. */
+    static String resultMessage(
+            Optional<PoolStatus> before, Optional<PoolStatus> after, String id) {
         if (after.isEmpty()) {
             return "It has left; no coordinator answers that could say whether something is missing now";
         }
@@ -107,22 +108,22 @@ final class DrainCommand extends Subcommand {
         return missing.isEmpty()
                 ? "It has left"
                 : "It has left, and nobody serves %s now: 'sahkar worker' brings it back, and 'sahkar status' says what others lack"
-                        .formatted(joined(missing));
+                        .formatted(join(missing));
     }
 
-    private static String joined(List<Layers> blocks) {
-        return blocks.stream().map(Layers::toString).collect(Collectors.joining("; "));
+    private static String join(List<Layers> layers) {
+        return layers.stream().map(Layers::toString).collect(Collectors.joining("; "));
     }
 
-    private static Optional<Long> runningIn(Path folder) {
+    private static Optional<Long> workerPid(Path folder) {
         try {
-            return WorkerIdentity.holder(folder);
+            return WorkerIdentity.lockHolderPid(folder);
         } catch (WorkerException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    private static void awaitEnd(ProcessHandle worker) throws InterruptedException {
+    private static void awaitExit(ProcessHandle worker) throws InterruptedException {
         try {
             worker.onExit().get();
         } catch (ExecutionException | CancellationException e) {

@@ -15,19 +15,18 @@ import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 
 /**
- * A place to listen at.
+ * A listen address.
  *
- * @param host name or address; IPv6 without brackets
- * @param port 0 picks a free one
+ * @param host a host name or IP address; IPv6 without brackets
+ * @param port 0 picks a free port
  */
 record Endpoint(String host, int port) {
-    /** What may stand in a name or an address. */
-    private static final Pattern NAME = Pattern.compile("[^\\s/@\\[\\]]+");
+    private static final Pattern HOST_PATTERN = Pattern.compile("[^\\s/@\\[\\]]+");
 
     private static final Pattern LOOPBACK = Pattern.compile("127\\.|localhost:|\\[::1]");
 
-    /** Whether only this machine can reach it. */
-    boolean loopback() {
+    /** True if only this machine can reach the address. */
+    boolean isLoopback() {
         try {
             return Arrays.stream(InetAddress.getAllByName(host))
                     .allMatch(InetAddress::isLoopbackAddress);
@@ -36,10 +35,7 @@ record Endpoint(String host, int port) {
         }
     }
 
-    /**
-     * Where others reach it: where it listens, or under this machine's name if that is on all its
-     * addresses.
-     */
+    /** The address for other machines: a wildcard host is replaced by this machine's host name. */
     Endpoint advertised() {
         try {
             return InetAddress.getByName(host).isAnyLocalAddress()
@@ -50,8 +46,8 @@ record Endpoint(String host, int port) {
         }
     }
 
-    /** Where this machine itself reaches it. */
-    Endpoint here() {
+    /** The address for clients on this machine: a wildcard host is replaced by loopback. */
+    Endpoint forLocalClient() {
         try {
             return InetAddress.getByName(host).isAnyLocalAddress()
                     ? new Endpoint("127.0.0.1", port)
@@ -61,15 +57,18 @@ record Endpoint(String host, int port) {
         }
     }
 
-    /** Whether an address names whichever machine reads it; asks nobody. */
-    static boolean hidden(String address) {
+    /** True if the text is a loopback address; does no DNS lookup. */
+    static boolean isLoopbackLiteral(String address) {
         return LOOPBACK.matcher(address).lookingAt();
     }
 
-    /** Under which address of this machine that one knows it; loopback where that is unknown. */
-    static String facing(CoordinatorAddress other) {
+    /** The local IP address that routes to the coordinator; loopback if it cannot be determined. */
+    static String localAddressFacing(CoordinatorAddress coordinator) {
         try (DatagramSocket probe = new DatagramSocket()) {
-            probe.connect(new InetSocketAddress(other.host(), other.port())); // sends nothing
+            probe.connect(
+                    new InetSocketAddress(
+                            coordinator.host(),
+                            coordinator.port())); // Connecting a UDP socket sends no packet.
             return probe.getLocalAddress().getHostAddress();
         } catch (IOException | IllegalArgumentException e) {
             return "127.0.0.1";
@@ -77,12 +76,12 @@ record Endpoint(String host, int port) {
     }
 
     /**
-     * Checks that it belongs to this machine.
+     * Checks that the host is an address of this machine.
      *
-     * @throws CommandFailure which says what to take instead
+     * @throws CommandFailure if it is not
      */
-    void checkHere() {
-        InetAddress address = socket().getAddress();
+    void requireLocal() {
+        InetAddress address = socketAddress().getAddress();
         if (address == null) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -100,17 +99,19 @@ record Endpoint(String host, int port) {
         }
     }
 
-    /** Why nothing can listen there now, mostly since something does; empty if something can. */
-    Optional<String> obstacle() {
+    /**
+     * The reason why the address cannot be bound, usually that it is in use; empty if it can be.
+     */
+    Optional<String> bindError() {
         try {
-            PortProbe.check(socket());
+            PortProbe.check(socketAddress());
             return Optional.empty();
         } catch (IOException e) {
             return Optional.of("%s (%s)".formatted(this, e.getMessage()));
         }
     }
 
-    InetSocketAddress socket() {
+    InetSocketAddress socketAddress() {
         return new InetSocketAddress(host, port);
     }
 
@@ -119,48 +120,51 @@ record Endpoint(String host, int port) {
         return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
     }
 
-    /** An address as people copy it out of a browser, without what stands around it there. */
-    static String bare(String written) {
-        return written.strip().replaceFirst("(?i)^https?://", "").replaceFirst("/+$", "");
+    /**
+     * Strips whitespace, the HTTP(S) scheme and trailing slashes from an address copied from a
+     * browser.
+     */
+    static String stripUrl(String input) {
+        return input.strip().replaceFirst("(?i)^https?://", "").replaceFirst("/+$", "");
     }
 
     /**
-     * Reads {@code HOST:PORT}.
+     * Parses {@code HOST:PORT}.
      *
-     * @throws TypeConversionException in a sentence, if it is none
+     * @throws TypeConversionException if the text has another form
      */
     static Endpoint parse(String text) {
         return new Converter().convert(text);
     }
 
-    /** Reads {@code HOST:PORT}, also as it is copied from a browser. */
+    /** Converts {@code HOST:PORT}, or a URL copied from a browser. */
     static final class Converter implements ITypeConverter<Endpoint> {
         @Override
-        public Endpoint convert(String written) {
-            String text = bare(written);
+        public Endpoint convert(String input) {
+            String text = stripUrl(input);
             int colon = text.lastIndexOf(':');
             if (colon > 0) {
                 try {
                     int port = Integer.parseInt(text.substring(colon + 1));
                     String host = text.substring(0, colon).replaceAll("^\\[|]$", "");
-                    if (port >= 0 && port <= 65_535 && NAME.matcher(host).matches()) {
+                    if (port >= 0 && port <= 65_535 && HOST_PATTERN.matcher(host).matches()) {
                         return new Endpoint(host, port);
                     }
                 } catch (NumberFormatException e) {
-                    throw notOne(text, e);
+                    throw invalid(text, e);
                 }
             }
-            throw notOne(text, null);
+            throw invalid(text, null);
         }
 
-        private static TypeConversionException notOne(String text, @Nullable Exception cause) {
-            TypeConversionException wrong =
+        private static TypeConversionException invalid(String text, @Nullable Exception cause) {
+            TypeConversionException failure =
                     new TypeConversionException(
                             "'" + text + "' is not HOST:PORT, for example 127.0.0.1:7311");
             if (cause != null) {
-                wrong.initCause(cause);
+                failure.initCause(cause);
             }
-            return wrong;
+            return failure;
         }
     }
 }

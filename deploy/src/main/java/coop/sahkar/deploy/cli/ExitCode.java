@@ -3,38 +3,38 @@ package coop.sahkar.deploy.cli;
 import coop.sahkar.client.InferenceException;
 import java.util.List;
 
-/** How the command ends, for scripts. */
+/** The exit codes of the {@code sahkar} command. */
 public final class ExitCode {
     public static final int OK = 0;
 
-    /** It was tried and failed. */
+    /** The operation failed. */
     public static final int FAILED = 1;
 
-    /** The command line, or the settings, are wrong. */
+    /** The command line or the settings are invalid. */
     public static final int USAGE = 2;
 
-    /** No coordinator answers. */
+    /** No coordinator is reachable. */
     public static final int UNREACHABLE = 3;
 
-    /** No worker holds some blocks of the model. */
+    /** Some layers of the model are not served by any worker. */
     public static final int MODEL_INCOMPLETE = 4;
 
     /** No such model is published. */
     public static final int MODEL_NOT_FOUND = 5;
 
-    /** There is no room now; try again later. */
+    /** The pool is at capacity; try again later. */
     public static final int OVERLOADED = 6;
 
     /** A coordinator's log cannot be written, for example because its disk is full. */
     public static final int LOG_FAILED = 7;
 
-    /** The other coordinators have removed this one; it stays so however often it is started. */
+    /** This coordinator was removed from the pool; restarting it does not help. */
     public static final int REMOVED = 8;
 
-    /** Ended by Ctrl-C; the JVM's own code for it. */
+    /** Interrupted by Ctrl-C; the same code that the JVM uses. */
     public static final int INTERRUPTED = 130;
 
-    /** As {@code --help} lists them. */
+    /** The descriptions that {@code --help} lists. */
     static final List<String> DESCRIPTIONS =
             List.of(
                     " 0:done",

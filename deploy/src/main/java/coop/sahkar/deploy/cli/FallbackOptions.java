@@ -16,7 +16,10 @@ import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Option;
 
-/** Who answers when the pool does not, and what the caller consents to. */
+/**
+ * Options for the providers to fall back to when the pool cannot serve a request, and for what the
+ * caller allows them to do.
+ */
 final class FallbackOptions {
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
 
@@ -40,36 +43,37 @@ final class FallbackOptions {
             description = "Let another provider go on where one broke off in mid-answer.")
     private boolean allowContinuing;
 
-    /** A client and the model to name to it. */
+    /** A client and the model name to use with it. */
     record ClientAndModel(InferenceClient client, String model) {}
 
     /**
-     * The pool with what stands behind it; the pool alone when nothing does.
+     * Builds a client for the pool and its fallbacks, if any.
      *
-     * @param named a model; empty for the pool's only one
-     * @param note hears what happens while a hub's model is brought into the pool
+     * @param modelName the model; empty for the pool's only model
+     * @param note receives progress messages while a hub model is published to the pool
      */
-    ClientAndModel client(PoolOptions pool, ApiKeyOption key, String named, Consumer<String> note)
+    ClientAndModel client(
+            PoolOptions pool, ApiKeyOption key, String modelName, Consumer<String> note)
             throws InterruptedException {
         if (fallbacks.isEmpty()) {
-            InferenceClient client = pool.client(key.text());
+            InferenceClient client = pool.client(key.value());
             try {
-                return new ClientAndModel(client, model(named, pool, client, note));
+                return new ClientAndModel(client, resolveModel(modelName, pool, client, note));
             } catch (RuntimeException | InterruptedException e) {
                 client.close();
                 throw e;
             }
         }
-        String model = named.isBlank() ? modelOfThePool(pool) : named;
+        String model = modelName.isBlank() ? defaultModel(pool) : modelName;
         List<Provider> providers = new ArrayList<>();
         providers.add(
                 PoolProvider.at(
                         PoolProvider.NAME,
                         pool.addresses(),
                         CONNECT_TIMEOUT,
-                        key.text(),
+                        key.value(),
                         pool.transport()));
-        fallbacks.forEach(who -> providers.add(provider(who, model)));
+        fallbacks.forEach(spec -> providers.add(provider(spec, model)));
         Policy policy = allowTraining ? Policy.FALLBACK.allowTraining() : Policy.FALLBACK;
         try {
             return new ClientAndModel(
@@ -83,50 +87,54 @@ final class FallbackOptions {
         }
     }
 
-    private static String model(
-            String named, PoolOptions pool, InferenceClient client, Consumer<String> note)
+    private static String resolveModel(
+            String modelName, PoolOptions pool, InferenceClient client, Consumer<String> note)
             throws InterruptedException {
-        if (named.isBlank()) {
-            return PoolCalls.onlyModel(client);
+        if (modelName.isBlank()) {
+            return PoolCalls.defaultModel(client);
         }
-        return HubModelResolver.atHub(named)
-                ? HubModelResolver.id(named, pool, client, note)
-                : named;
+        return HubModelResolver.isHubName(modelName)
+                ? HubModelResolver.resolve(modelName, pool, client, note)
+                : modelName;
     }
 
-    /** Empty when the pool is away: then only fallbacks can answer, with their own models. */
-    private static String modelOfThePool(PoolOptions pool) {
+    /**
+     * The pool's only model; empty if the pool is unreachable, in which case the fallbacks use
+     * their own models.
+     */
+    private static String defaultModel(PoolOptions pool) {
         try (InferenceClient client = pool.client()) {
-            return PoolCalls.onlyModel(client);
-        } catch (InferenceException.Unreachable away) {
+            return PoolCalls.defaultModel(client);
+        } catch (InferenceException.Unreachable unreachable) {
             return "";
         }
     }
 
-    private static Provider provider(String who, String alias) {
+    private static Provider provider(String spec, String alias) {
         String[] aliases = alias.isEmpty() ? new String[0] : new String[] {alias};
         try {
-            return who.contains("://") ? atUrl(who, aliases) : ofCatalog(who, aliases);
+            return spec.contains("://") ? fromUrl(spec, aliases) : fromCatalog(spec, aliases);
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--fallback: " + e.getMessage() + ".", e);
         }
     }
 
-    private static Provider atUrl(String who, String[] aliases) {
-        int hash = who.indexOf('#');
-        if (hash < 0 || hash == who.length() - 1) {
-            throw new IllegalArgumentException("%s names no model; write URL#MODEL".formatted(who));
+    private static Provider fromUrl(String spec, String[] aliases) {
+        int hash = spec.indexOf('#');
+        if (hash < 0 || hash == spec.length() - 1) {
+            throw new IllegalArgumentException(
+                    "%s names no model; write URL#MODEL".formatted(spec));
         }
-        return OpenAiProvider.at(who.substring(0, hash))
+        return OpenAiProvider.at(spec.substring(0, hash))
                 .key(System.getenv().getOrDefault("FALLBACK_API_KEY", ""))
-                .offers(Offer.of(who.substring(hash + 1)).alias(aliases))
+                .offers(Offer.of(spec.substring(hash + 1)).alias(aliases))
                 .build();
     }
 
-    private static Provider ofCatalog(String who, String[] aliases) {
-        int slash = who.indexOf('/');
-        String name = slash < 0 ? who : who.substring(0, slash);
-        FreeProvider free =
+    private static Provider fromCatalog(String spec, String[] aliases) {
+        int slash = spec.indexOf('/');
+        String name = slash < 0 ? spec : spec.substring(0, slash);
+        FreeProvider entry =
                 Catalog.named(name)
                         .orElseThrow(() ->
                                 new IllegalArgumentException(
@@ -138,11 +146,11 @@ final class FallbackOptions {
                                                                 .collect(
                                                                         Collectors.joining(
                                                                                 ", ")))));
-        String key = System.getenv().getOrDefault(free.keyVariable(), "");
+        String key = System.getenv().getOrDefault(entry.keyVariable(), "");
         if (key.isBlank()) {
             throw new IllegalArgumentException(
-                    "%s wants a key; set %s".formatted(name, free.keyVariable()));
+                    "%s wants a key; set %s".formatted(name, entry.keyVariable()));
         }
-        return free.provider(key, slash < 0 ? "" : who.substring(slash + 1), aliases);
+        return entry.provider(key, slash < 0 ? "" : spec.substring(slash + 1), aliases);
     }
 }

@@ -66,24 +66,27 @@ final class FaultsCommand extends Subcommand {
     private static final int STAGES = 3;
     private static final int DRAIN_SECONDS = 30;
 
-    /** Beside coordinators that are killed. */
+    /** The number of workers when coordinators are killed. */
     private static final int WORKERS = 5;
 
-    /** Answers of each reader before coordinators are killed: to know the texts. */
-    private static final int LEARNED = 3;
+    /** Completions per client before any kill, to collect the baseline texts. */
+    private static final int BASELINE_COMPLETIONS = 3;
 
-    /** And then, to know how often texts differ undisturbed. */
-    private static final int CONTROL = 10;
+    /** Further completions per client without faults, to measure how often texts differ anyway. */
+    private static final int CONTROL_COMPLETIONS = 10;
 
-    /** Positions of each KV cache beyond context and answer: a prompt's bytes are reserved. */
-    private static final int KV_SPARE = 8192;
+    /**
+     * Extra KV cache positions beyond prompt and completion, because one is reserved per prompt
+     * byte.
+     */
+    private static final int KV_HEADROOM = 8192;
 
     @Option(
             names = "--blows",
             paramLabel = "N",
             defaultValue = "30",
             description = "How many answers, or coordinators, are struck. Default: 30.")
-    private int blows;
+    private int faults;
 
     @Option(
             names = "--minutes",
@@ -92,7 +95,7 @@ final class FaultsCommand extends Subcommand {
             description = "Strike no more after so long, and tell what was seen until then.")
     private int minutes;
 
-    @ArgGroup private @Nullable FaultOptions other;
+    @ArgGroup private @Nullable FaultOptions faultOptions;
 
     private static final class FaultOptions {
         @Option(
@@ -113,7 +116,7 @@ final class FaultsCommand extends Subcommand {
                         "Lose what a stage sends to the next one, and not what comes back, instead. The workers get network namespaces, for which it has to be run as root, with iproute2 and iptables there.")
         private boolean cut;
 
-        FaultBench.FaultType blow() {
+        FaultBench.FaultType faultType() {
             if (leave) {
                 return FaultBench.FaultType.LEAVE;
             }
@@ -170,7 +173,7 @@ final class FaultsCommand extends Subcommand {
                     "With --coordinators: answers, or with --partitions clients, at once. Default: 20.")
     private int readers;
 
-    @ArgGroup private @Nullable ModelOptions instead;
+    @ArgGroup private @Nullable ModelOptions modelOptions;
 
     private static final class ModelOptions {
         @Option(
@@ -187,14 +190,14 @@ final class FaultsCommand extends Subcommand {
                         "A model of random weights in Q4_0, 160M or 1.1B, instead of the bundled one.")
         private @Nullable String shape;
 
-        /** Refuses what could not be served, before anything is started. */
-        void check() {
+        /** Rejects an unusable model before anything is started. */
+        void validate() {
             if (shape != null && !RandomModel.presets().contains(shape)) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
                         "--shape takes %s.".formatted(String.join(" or ", RandomModel.presets())));
             }
-            ModelFile.check(file);
+            ModelFile.requireReadable(file);
         }
     }
 
@@ -212,13 +215,13 @@ final class FaultsCommand extends Subcommand {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
-        if (blows < 1 || context < 1 || minutes < 1 || tokens < 4) {
+        if (faults < 1 || context < 1 || minutes < 1 || tokens < 4) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--blows, --context and --minutes take 1 or more, --tokens 4 or more.");
         }
-        if (instead != null) {
-            instead.check();
+        if (modelOptions != null) {
+            modelOptions.validate();
         }
         if (partitions ? coordinators < 3 || changeMembers : localReads) {
             throw new CommandFailure(
@@ -226,21 +229,21 @@ final class FaultsCommand extends Subcommand {
                     "--partitions goes with --coordinators 3 or 5 and without --change-members, --local-reads with --partitions.");
         }
         if (coordinators != 0) {
-            checkForCoordinators();
-            return partitions ? cutCoordinators() : killCoordinators();
+            validateCoordinatorOptions();
+            return partitions ? partitionCoordinators() : killCoordinators();
         }
-        FaultReport report = measure();
+        FaultReport report = injectWorkerFaults();
         out().println(report.table());
         out().flush();
         if (json != null) {
             Files.writeString(json, Json.write(report.values()) + "\n");
         }
-        return report.right() ? ExitCode.OK : ExitCode.FAILED;
+        return report.passed() ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private void checkForCoordinators() {
-        if (other != null
-                || instead != null
+    private void validateCoordinatorOptions() {
+        if (faultOptions != null
+                || modelOptions != null
                 || readers < 1
                 || coordinators % 2 == 0
                 || (changeMembers && coordinators != 3)) {
@@ -250,25 +253,31 @@ final class FaultsCommand extends Subcommand {
         }
     }
 
-    private int cutCoordinators() throws IOException, InterruptedException {
+    private int partitionCoordinators() throws IOException, InterruptedException {
         try (ResourceScope lifetime = new ResourceScope()) {
-            NamespaceNetwork internet = lifetime.add(internet("--partitions"));
-            step("starting %d coordinators".formatted(coordinators));
-            ClusterPool pool = lifetime.add(ClusterPool.start(SahkarHome.launcher(), internet));
+            NamespaceNetwork network = lifetime.add(createNetwork("--partitions"));
+            reportStep("starting %d coordinators".formatted(coordinators));
+            ClusterPool pool = lifetime.add(ClusterPool.start(SahkarHome.launcher(), network));
             for (int i = 2; i <= coordinators; i++) {
                 pool.add("c" + i);
             }
             PartitionBench.ReadMode reads =
                     localReads ? PartitionBench.ReadMode.LOCAL : PartitionBench.ReadMode.LATEST;
             PartitionReport report =
-                    new PartitionBench(pool, internet, readers, reads, new Random(seed), this::step)
-                            .run(blows, Duration.ofMinutes(minutes));
+                    new PartitionBench(
+                                    pool,
+                                    network,
+                                    readers,
+                                    reads,
+                                    new Random(seed),
+                                    this::reportStep)
+                            .run(faults, Duration.ofMinutes(minutes));
             out().println(report.table());
             out().flush();
             if (json != null) {
                 Files.writeString(json, Json.write(report.values()) + "\n");
             }
-            return report.judgement().linearizable() ? ExitCode.OK : ExitCode.FAILED;
+            return report.checkResult().linearizable() ? ExitCode.OK : ExitCode.FAILED;
         } catch (DemoException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
@@ -276,97 +285,103 @@ final class FaultsCommand extends Subcommand {
 
     private int killCoordinators() throws IOException, InterruptedException {
         try (ResourceScope lifetime = new ResourceScope()) {
-            step("starting %d coordinators and %d workers".formatted(coordinators, WORKERS));
+            reportStep("starting %d coordinators and %d workers".formatted(coordinators, WORKERS));
             ClusterPool pool = lifetime.add(ClusterPool.start(SahkarHome.launcher()));
             for (int i = 2; i <= coordinators && !changeMembers; i++) {
                 pool.add("c" + i);
             }
             pool.serve(SahkarHome.folder().resolve(BUNDLED), WORKERS, STAGES);
             CoordinatorFaultReport report =
-                    new CoordinatorFaultBench(pool, readers, tokens, new Random(seed), this::step)
+                    new CoordinatorFaultBench(
+                                    pool, readers, tokens, new Random(seed), this::reportStep)
                             .run(
                                     new CoordinatorFaultBench.Campaign(
                                             changeMembers,
-                                            blows,
+                                            faults,
                                             Duration.ofMinutes(minutes),
-                                            LEARNED,
-                                            CONTROL));
+                                            BASELINE_COMPLETIONS,
+                                            CONTROL_COMPLETIONS));
             out().println(report.table());
             out().flush();
             if (json != null) {
                 Files.writeString(json, Json.write(report.values()) + "\n");
             }
-            return report.whole() ? ExitCode.OK : ExitCode.FAILED;
+            return report.passed() ? ExitCode.OK : ExitCode.FAILED;
         } catch (DemoException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    private FaultReport measure() throws IOException, InterruptedException {
+    private FaultReport injectWorkerFaults() throws IOException, InterruptedException {
         Policy policy =
                 Policy.DEFAULT
-                        .withKvPositions(context + tokens + KV_SPARE)
-                        .withRestingSessions(0); // each answer begins at its prompt's first token
+                        .withKvPositions(context + tokens + KV_HEADROOM)
+                        .withPrefixCacheMillis(
+                                0); // Disable the prefix cache, so that every prompt is computed in
+                                    // full.
         try (ResourceScope lifetime = new ResourceScope()) {
-            FaultBench.FaultType blow = other == null ? FaultBench.FaultType.KILL : other.blow();
-            NamespaceNetwork internet =
-                    blow == FaultBench.FaultType.CUT ? lifetime.add(internet("--cut")) : null;
-            DemoPool pool = lifetime.add(DemoPool.start(policy, internet, timeouts.time()));
+            FaultBench.FaultType faultType =
+                    faultOptions == null ? FaultBench.FaultType.KILL : faultOptions.faultType();
+            NamespaceNetwork network =
+                    faultType == FaultBench.FaultType.CUT
+                            ? lifetime.add(createNetwork("--cut"))
+                            : null;
+            DemoPool pool = lifetime.add(DemoPool.start(policy, network, timeouts.time()));
             pool.useRemoteCodecs();
             Path launcher = SahkarHome.launcher();
-            pool.serve(launcher, model(pool), crew(blow), STAGES, this::step);
+            pool.serve(launcher, model(pool), workerConfig(faultType), STAGES, this::reportStep);
             InferenceClient client = lifetime.add(pool.client());
-            FaultPrompt story =
-                    instead == null || instead.file == null
+            FaultPrompt promptStyle =
+                    modelOptions == null || modelOptions.file == null
                             ? FaultPrompt.REPEATED
-                            : FaultPrompt.TOLD;
+                            : FaultPrompt.VARIED;
             return lifetime.add(
                             new FaultBench(
                                     pool,
                                     client,
-                                    story,
-                                    blow,
+                                    promptStyle,
+                                    faultType,
                                     tokens,
                                     new Random(seed),
-                                    this::step))
-                    .run(blows, Duration.ofMinutes(minutes), context, STAGES);
+                                    this::reportStep))
+                    .run(faults, Duration.ofMinutes(minutes), context, STAGES);
         } catch (DemoException | BenchException | VerificationException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    private static DemoPool.WorkerConfig crew(FaultBench.FaultType blow) {
-        int drainSeconds = blow == FaultBench.FaultType.LEAVE ? DRAIN_SECONDS : 0;
+    private static DemoPool.WorkerConfig workerConfig(FaultBench.FaultType faultType) {
+        int drainSeconds = faultType == FaultBench.FaultType.LEAVE ? DRAIN_SECONDS : 0;
         return new DemoPool.WorkerConfig(2 * STAGES, 1, drainSeconds);
     }
 
-    private static NamespaceNetwork internet(String option) throws IOException {
-        Optional<String> obstacle = NamespaceNetwork.obstacle();
-        if (obstacle.isPresent()) {
+    private static NamespaceNetwork createNetwork(String option) throws IOException {
+        Optional<String> problem = NamespaceNetwork.unavailableReason();
+        if (problem.isPresent()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "%s has to be run as root, with iproute2 and iptables there: %s."
-                            .formatted(option, obstacle.get()));
+                            .formatted(option, problem.get()));
         }
         return NamespaceNetwork.create();
     }
 
     private Path model(DemoPool pool) throws IOException, InterruptedException {
-        if (instead == null) {
+        if (modelOptions == null) {
             return SahkarHome.folder().resolve(BUNDLED);
         }
-        String shape = instead.shape;
+        String shape = modelOptions.shape;
         if (shape == null) {
-            return Objects.requireNonNull(instead.file);
+            return Objects.requireNonNull(modelOptions.file);
         }
-        step("writing a model of shape " + shape);
+        reportStep("writing a model of shape " + shape);
         Path file = pool.folder().resolve("random-" + shape + ".gguf");
-        TensorType stored = TensorType.ofName("Q4_0").orElseThrow();
-        RandomModel.preset(shape, stored, 1).write(file, ProgressListener.NONE);
+        TensorType tensorType = TensorType.ofName("Q4_0").orElseThrow();
+        RandomModel.preset(shape, tensorType, 1).write(file, ProgressListener.NONE);
         return file;
     }
 
-    private void step(String what) {
-        note("faults: " + what + " ...");
+    private void reportStep(String message) {
+        note("faults: " + message + " ...");
     }
 }

@@ -5,18 +5,18 @@ import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileSystemException;
 import java.nio.file.NoSuchFileException;
 
-/** Why a file could not be used: some exceptions say nothing but its name. */
+/** Describes file errors, since the message of some exceptions is only the file name. */
 final class FileErrors {
     private FileErrors() {}
 
     /** The reason, without the name of the file. */
-    static String reason(Exception fault) {
-        return switch (fault) {
+    static String reason(Exception error) {
+        return switch (error) {
             case NoSuchFileException _ -> "there is no such file or folder";
             case AccessDeniedException _ -> "permission denied";
             case FileAlreadyExistsException _ -> "a file is in its place";
-            case FileSystemException known when known.getReason() != null -> known.getReason();
-            default -> String.valueOf(fault.getMessage());
+            case FileSystemException e when e.getReason() != null -> e.getReason();
+            default -> String.valueOf(error.getMessage());
         };
     }
 }

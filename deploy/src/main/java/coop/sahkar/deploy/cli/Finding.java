@@ -12,23 +12,22 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One thing that is wrong.
+ * One problem found by {@code sahkar doctor}.
  *
- * @param mend what mends it, most often a command
- * @param values by their names: amounts as numbers, in the unit that ends the name; days as {@code
- *     2026-03-01}
+ * @param remedy the suggested fix, usually a command
+ * @param values the placeholder values by name: amounts as numbers in the unit of the name's
+ *     suffix, dates as {@code 2026-03-01}
  */
-record Finding(Urgency urgency, FindingType fault, String mend, SortedMap<String, Object> values) {
-    /** Where a sentence has a value. */
-    private static final Pattern VALUE = Pattern.compile("\\{(\\w+)}");
+record Finding(Urgency urgency, FindingType type, String remedy, SortedMap<String, Object> values) {
+    private static final Pattern PLACEHOLDER = Pattern.compile("\\{(\\w+)}");
 
-    /** How soon something has to be done. */
+    /** How soon the problem must be fixed. */
     enum Urgency {
-        /** Answers fail, or will any moment. */
+        /** Requests are failing or are about to. */
         NOW,
-        /** One more misfortune, or some days, and answers fail. */
+        /** Requests will fail after one more fault, or within days. */
         SOON,
-        /** Nothing fails for it. */
+        /** Causes no failures. */
         LATER;
 
         @Override
@@ -37,51 +36,53 @@ record Finding(Urgency urgency, FindingType fault, String mend, SortedMap<String
         }
     }
 
-    /** Where it is wrong. */
+    /** Where the problem is visible. */
     enum Scope {
-        /** At a machine, as only that machine or its logs can tell. */
+        /** Only on the affected machine or in its logs. */
         MACHINE,
-        /** In the pool, where whoever looks at it sees the same. */
+        /** In the pool status, the same for every observer. */
         POOL
     }
 
-    /** A fault that is mended as its kind is. */
-    static Finding of(Urgency urgency, FindingType fault, Map<String, Object> values) {
-        return of(urgency, fault, fault.mend(), values);
+    /** Creates a finding with the default remedy of its type. */
+    static Finding of(Urgency urgency, FindingType type, Map<String, Object> values) {
+        return of(urgency, type, type.remedy(), values);
     }
 
-    /** One that this mends. */
-    static Finding of(Urgency urgency, FindingType fault, String mend, Map<String, Object> values) {
-        return new Finding(urgency, fault, filled(mend, values), new TreeMap<>(values));
+    /** Creates a finding with a specific remedy. */
+    static Finding of(
+            Urgency urgency, FindingType type, String remedy, Map<String, Object> values) {
+        return new Finding(urgency, type, fillTemplate(remedy, values), new TreeMap<>(values));
     }
 
-    /** What is wrong, in a sentence without a full stop. */
-    String what() {
-        return filled(fault.what(), values);
+    /** The description of the problem, without a final period. */
+    String message() {
+        return fillTemplate(type.message(), values);
     }
 
-    /** As it goes into JSON. */
+    /** The fields for JSON output. */
     Map<String, Object> fields() {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("urgency", urgency.toString());
-        fields.put("where", fault.where().name().toLowerCase(Locale.ROOT));
-        fields.put("what", what());
-        fields.put("mend", mend);
-        fields.put("code", fault.code());
+        fields.put("where", type.scope().name().toLowerCase(Locale.ROOT));
+        fields.put("what", message());
+        fields.put("mend", remedy);
+        fields.put("code", type.code());
         fields.put("values", values);
         return fields;
     }
 
-    private static String filled(String sentence, Map<String, Object> values) {
-        return VALUE.matcher(sentence)
-                .replaceAll(value -> {
-                    String name = value.group(1);
-                    return Matcher.quoteReplacement(spoken(name, values.get(name)));
+    private static String fillTemplate(String template, Map<String, Object> values) {
+        return PLACEHOLDER
+                .matcher(template)
+                .replaceAll(match -> {
+                    String name = match.group(1);
+                    return Matcher.quoteReplacement(formatValue(name, values.get(name)));
                 })
                 .replace(" ()", "");
     }
 
-    private static String spoken(String name, @Nullable Object value) {
+    private static String formatValue(String name, @Nullable Object value) {
         if (value instanceof Number number) {
             long amount = number.longValue();
             if (name.endsWith("_bytes")) {

@@ -4,25 +4,27 @@ import coop.sahkar.deploy.cli.Finding.Scope;
 import java.util.Locale;
 
 /**
- * What can be wrong. Programs and other languages go by the code; a name in braces stands for that
- * value of a {@link Finding}. Both stay as they are once they are released.
+ * The problems that {@code sahkar doctor} can report. Programs and translations rely on {@link
+ * #code()}; a name in braces is a placeholder for that value of a {@link Finding}. Codes and
+ * placeholder names must not change once released.
  */
 enum FindingType {
     DISK_FULL(
             "The disk of {folder} is full: {free_bytes} are free",
             "make room there, or lend less: sahkar worker --disk SIZE"),
-    DISK_FILLS("The disk of {folder} fills: {free_bytes} are free", DISK_FULL.mend),
+    DISK_FILLS("The disk of {folder} fills: {free_bytes} are free", DISK_FULL.remedy),
     CLOCK_AHEAD(
             "This machine's clock is {off_millis} ahead of that of coordinator {coordinator}; tickets and certificates go by it",
             "timedatectl set-ntp true"),
     CLOCK_BEHIND(
             "This machine's clock is {off_millis} behind that of coordinator {coordinator}; tickets and certificates go by it",
-            CLOCK_AHEAD.mend),
+            CLOCK_AHEAD.remedy),
     CERTIFICATE_EXPIRED(
             "The certificate of {node} has expired, on {day}",
             "see that the node runs and reaches a coordinator that has the authority's key: it is renewed by itself then"),
     CERTIFICATE_ENDS(
-            "The certificate of {node} ends on {day} and is not renewed", CERTIFICATE_EXPIRED.mend),
+            "The certificate of {node} ends on {day} and is not renewed",
+            CERTIFICATE_EXPIRED.remedy),
     CERTIFICATE_REFUSED(
             "The pool refuses the certificate of {node}: it was revoked, or is of another pool",
             "if it may join again: delete the folder {folder}, and start it once with a new token, --join FILE"),
@@ -38,7 +40,8 @@ enum FindingType {
             Scope.POOL,
             "This machine's worker {worker} is excluded: {reason}",
             "sahkar workers readmit {worker}, when that is mended"),
-    WORKER_EXCLUDED(Scope.POOL, "Worker {worker} is excluded: {reason}", OWN_WORKER_EXCLUDED.mend),
+    WORKER_EXCLUDED(
+            Scope.POOL, "Worker {worker} is excluded: {reason}", OWN_WORKER_EXCLUDED.remedy),
     BLOCKS_UNSERVED(
             Scope.POOL, "Nobody serves blocks {blocks} of {model} ({reason})", "sahkar worker"),
     BLOCKS_AT_ONE_WORKER(
@@ -56,7 +59,7 @@ enum FindingType {
             "Nobody from outside reaches this machine's worker at {address}",
             "open that port, or start it with --advertise HOST"),
     WORKER_RELAYED(
-            WORKER_UNREACHABLE.what + "; each token makes a detour", WORKER_UNREACHABLE.mend),
+            WORKER_UNREACHABLE.message + "; each token makes a detour", WORKER_UNREACHABLE.remedy),
     WORKER_AT_LOOPBACK(
             "This machine's worker listens at {address}, where others do not reach it; each token makes a detour",
             "start it with --listen ADDRESS:7400, at an address of this machine that others reach"),
@@ -72,38 +75,38 @@ enum FindingType {
     BACKUP_OLD(
             "The newest backup is of {day}",
             "sahkar coordinator backup FILE; see --backup for one each day"),
-    BACKUP_MISSING("There is no backup", BACKUP_OLD.mend);
+    BACKUP_MISSING("There is no backup", BACKUP_OLD.remedy);
 
-    private final Scope where;
-    private final String what;
-    private final String mend;
+    private final Scope scope;
+    private final String message;
+    private final String remedy;
 
-    FindingType(String what, String mend) {
-        this(Scope.MACHINE, what, mend);
+    FindingType(String message, String remedy) {
+        this(Scope.MACHINE, message, remedy);
     }
 
-    FindingType(Scope where, String what, String mend) {
-        this.where = where;
-        this.what = what;
-        this.mend = mend;
+    FindingType(Scope scope, String message, String remedy) {
+        this.scope = scope;
+        this.message = message;
+        this.remedy = remedy;
     }
 
-    /** For programs, such as {@code disk_full}. */
+    /** The machine-readable code, such as {@code disk_full}. */
     String code() {
         return name().toLowerCase(Locale.ROOT);
     }
 
-    Scope where() {
-        return where;
+    Scope scope() {
+        return scope;
     }
 
-    /** What is wrong, in a sentence without a full stop. */
-    String what() {
-        return what;
+    /** The message template, without a final period. */
+    String message() {
+        return message;
     }
 
-    /** What mends it, most often a command. */
-    String mend() {
-        return mend;
+    /** The suggested fix, usually a command. */
+    String remedy() {
+        return remedy;
     }
 }

@@ -7,17 +7,17 @@ import java.io.IOException;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
-/** What {@code sahkar bench --gateway} takes. */
+/** The options and runner of {@code sahkar bench --gateway}. */
 final class GatewayBenchOptions {
-    private static final int MOST_CONNECTIONS = 8_000;
-    private static final int MOST_TOKENS = 10_000;
-    private static final int MOST_PER_SECOND = 1_000;
+    private static final int MAX_CONNECTIONS = 8_000;
+    private static final int MAX_TOKENS = 10_000;
+    private static final int MAX_TOKENS_PER_SECOND = 1_000;
 
     @Option(
             names = "--gateway",
             description =
                     "Instead of a chain, put a gateway under load: many streams at once, from a head that makes up its tokens; what a token takes from it to its reader, beside readers that take nothing too, and memory.")
-    private boolean wanted;
+    private boolean enabled;
 
     @Option(
             names = "--connections",
@@ -31,38 +31,39 @@ final class GatewayBenchOptions {
             paramLabel = "N",
             defaultValue = "50",
             description = "With --gateway: readers beside them that take nothing. Default: 50.")
-    private int slow;
+    private int stalledClients;
 
     @Option(
             names = "--pace",
             paramLabel = "N",
             defaultValue = "5",
             description = "With --gateway: tokens of each answer in a second. Default: 5.")
-    private int perSecond;
+    private int tokensPerSecond;
 
-    boolean wanted() {
-        return wanted;
+    boolean enabled() {
+        return enabled;
     }
 
     /**
-     * Measures.
+     * Runs the benchmark.
      *
-     * @param tokens of each answer
+     * @param tokens the length of each completion
      */
     GatewayReport measure(int tokens, Consumer<String> steps)
             throws IOException, InterruptedException {
         if (connections < 1
-                || slow < 0
-                || connections + slow > MOST_CONNECTIONS
-                || perSecond < 1
-                || perSecond > MOST_PER_SECOND
-                || tokens > MOST_TOKENS) {
+                || stalledClients < 0
+                || connections + stalledClients > MAX_CONNECTIONS
+                || tokensPerSecond < 1
+                || tokensPerSecond > MAX_TOKENS_PER_SECOND
+                || tokens > MAX_TOKENS) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--connections takes 1 or more, with --slow at most %d; --pace 1 to %d; --tokens at most %d."
-                            .formatted(MOST_CONNECTIONS, MOST_PER_SECOND, MOST_TOKENS));
+                            .formatted(MAX_CONNECTIONS, MAX_TOKENS_PER_SECOND, MAX_TOKENS));
         }
-        GatewayBench.Plan plan = new GatewayBench.Plan(connections, slow, tokens, perSecond);
+        GatewayBench.Plan plan =
+                new GatewayBench.Plan(connections, stalledClients, tokens, tokensPerSecond);
         try (GatewayBench bench = new GatewayBench(plan, steps, Time.system())) {
             return bench.run();
         }

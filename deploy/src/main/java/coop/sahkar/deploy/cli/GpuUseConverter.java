@@ -5,7 +5,7 @@ import java.util.Locale;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 
-/** Reads {@code off}, {@code auto} or a number of layers. */
+/** Parses {@code off}, {@code auto} or a number of layers. */
 final class GpuUseConverter implements ITypeConverter<GpuOffload> {
     @Override
     public GpuOffload convert(String text) {

@@ -18,78 +18,80 @@ import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
- * What was seen of a machine and its pool at one moment.
+ * The observed state of a machine and its pool, from which {@link Diagnosis} derives findings.
  *
- * @param now by this machine's clock
- * @param software version of this command
- * @param disks where nodes of this machine keep their data
- * @param certificates of nodes of this machine
- * @param refused those of them that coordinators do not take
- * @param machine what it has
- * @param workerId of this machine's worker; empty if there is none
- * @param backup of this machine's coordinator, the newest; empty if it has made none
- * @param coordinates whether this machine has a coordinator that has run for more than a day
- * @param unanswered why no coordinator could be asked, in a sentence; empty if one answered
- * @param pool as a coordinator sees it; empty if none answered
- * @param others further coordinators by their addresses; empty for those that do not answer
+ * @param now the time by this machine's clock
+ * @param software the version of this command
+ * @param disks the disks that hold the local nodes' data
+ * @param certificates the local nodes' certificates
+ * @param rejectedCertificates the local certificates that the coordinators reject
+ * @param machine this machine's resources
+ * @param workerId the id of the local worker; empty if there is none
+ * @param backup the time of the local coordinator's newest backup; empty if there is none
+ * @param expectsBackup whether this machine has a coordinator that is more than a day old
+ * @param connectionError why no coordinator could be reached; empty if one responded
+ * @param pool the status from one coordinator; empty if none responded
+ * @param peers the status of the other coordinators by address; empty for those that did not
+ *     respond
  */
 record HealthSnapshot(
         Instant now,
         String software,
         List<Disk> disks,
         List<Certificate> certificates,
-        List<Certificate> refused,
+        List<Certificate> rejectedCertificates,
         Machine machine,
         String workerId,
         Optional<Instant> backup,
-        boolean coordinates,
-        String unanswered,
+        boolean expectsBackup,
+        String connectionError,
         Optional<PoolStatus> pool,
-        Map<String, Optional<PoolStatus>> others) {
-    private static final List<String> NODES = List.of("coordinator", "worker", "client");
+        Map<String, Optional<PoolStatus>> peers) {
+    private static final List<String> NODE_KINDS = List.of("coordinator", "worker", "client");
 
-    /** A coordinator that is younger has no backup yet. */
-    private static final Duration YOUNG = Duration.ofDays(1);
+    /** A coordinator younger than this is not expected to have a backup. */
+    private static final Duration BACKUP_GRACE_PERIOD = Duration.ofDays(1);
 
     /**
      * A node's disk.
      *
-     * @param folder of its data
-     * @param freeBytes that it may write
+     * @param folder the node's data folder
+     * @param freeBytes the usable space
      */
     record Disk(Path folder, long freeBytes) {}
 
     /**
      * A node's certificate.
      *
-     * @param node such as {@code worker w1 of forest}
-     * @param folder that holds it
-     * @param ends when it counts no more
+     * @param node a description such as {@code worker w1 of forest}
+     * @param folder the folder that holds the certificate
+     * @param expiresAt the expiry time
      */
-    record Certificate(String node, Path folder, Instant ends) {}
+    record Certificate(String node, Path folder, Instant expiresAt) {}
 
-    /** The coordinators that answered. */
+    /** The statuses of all coordinators that responded. */
     List<PoolStatus> coordinators() {
-        return Stream.concat(pool.stream(), others.values().stream().flatMap(Optional::stream))
+        return Stream.concat(pool.stream(), peers.values().stream().flatMap(Optional::stream))
                 .toList();
     }
 
     /**
-     * Looks at this machine.
+     * Inspects this machine.
      *
-     * @param data folder below which its nodes keep theirs
-     * @param backups folder of its coordinator's
-     * @param refused whether coordinators refuse the certificate of the node with this folder
-     * @throws CommandFailure if something there cannot be read
+     * @param data the base data folder of its nodes
+     * @param backups the coordinator's backup folder
+     * @param isRejected tests whether the coordinators reject the certificate of the node with the
+     *     given folder
+     * @throws CommandFailure if a file cannot be read
      */
-    static HealthSnapshot here(
+    static HealthSnapshot collect(
             Path data,
             Path backups,
             String software,
-            String unanswered,
+            String connectionError,
             Optional<PoolStatus> pool,
-            Map<String, Optional<PoolStatus>> others,
-            Predicate<Path> refused) {
+            Map<String, Optional<PoolStatus>> peers,
+            Predicate<Path> isRejected) {
         Instant now = Instant.now();
         List<Certificate> certificates = certificates(data);
         return new HealthSnapshot(
@@ -98,19 +100,19 @@ record HealthSnapshot(
                 disks(data),
                 certificates,
                 certificates.stream()
-                        .filter(one -> refused.test(one.folder().getParent()))
+                        .filter(certificate -> isRejected.test(certificate.folder().getParent()))
                         .toList(),
                 Machine.read(),
-                WorkerIdentity.known(data.resolve("worker")).orElse(""),
-                newest(backups),
-                coordinates(data.resolve("coordinator"), now),
-                unanswered,
+                WorkerIdentity.readId(data.resolve("worker")).orElse(""),
+                newestBackup(backups),
+                expectsBackup(data.resolve("coordinator"), now),
+                connectionError,
                 pool,
-                others);
+                peers);
     }
 
     private static List<Disk> disks(Path data) {
-        return NODES.stream()
+        return NODE_KINDS.stream()
                 .map(data::resolve)
                 .filter(Files::isDirectory)
                 .map(folder -> new Disk(folder, folder.toFile().getUsableSpace()))
@@ -119,21 +121,24 @@ record HealthSnapshot(
 
     private static List<Certificate> certificates(Path data) {
         List<Certificate> all = new ArrayList<>();
-        for (String node : NODES) {
-            NodeMembership membership = NodeMembership.in(data.resolve(node));
+        for (String node : NODE_KINDS) {
+            NodeMembership membership = NodeMembership.load(data.resolve(node));
             membership
                     .credentials()
-                    .ifPresent(own ->
+                    .ifPresent(credentials ->
                             all.add(
                                     new Certificate(
-                                            "%s of %s".formatted(own.name(), own.name().coop()),
+                                            "%s of %s"
+                                                    .formatted(
+                                                            credentials.name(),
+                                                            credentials.name().coop()),
                                             membership.folder().path(),
-                                            own.certificate().getNotAfter().toInstant())));
+                                            credentials.certificate().getNotAfter().toInstant())));
         }
         return all;
     }
 
-    private static Optional<Instant> newest(Path folder) {
+    private static Optional<Instant> newestBackup(Path folder) {
         try {
             return new BackupStore(folder).newest();
         } catch (IOException e) {
@@ -142,13 +147,13 @@ record HealthSnapshot(
         }
     }
 
-    private static boolean coordinates(Path folder, Instant now) {
+    private static boolean expectsBackup(Path folder, Instant now) {
         if (Identity.read(folder).isEmpty()) {
             return false;
         }
         try {
-            Instant begun = Files.getLastModifiedTime(folder.resolve("identity")).toInstant();
-            return Duration.between(begun, now).compareTo(YOUNG) > 0;
+            Instant created = Files.getLastModifiedTime(folder.resolve("identity")).toInstant();
+            return Duration.between(created, now).compareTo(BACKUP_GRACE_PERIOD) > 0;
         } catch (IOException e) {
             return false;
         }

@@ -6,11 +6,11 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Map;
 
-/** The file that keeps the lines typed in a chat, for its owner's eyes only. */
+/** The chat input history file, readable only by its owner. */
 final class HistoryFile {
     private HistoryFile() {}
 
-    static Path ready(Map<String, String> environment) throws IOException {
+    static Path prepare(Map<String, String> environment) throws IOException {
         Path file = XdgFolders.state(environment).resolve("chat-history");
         Files.createDirectories(file.getParent());
         if (!Files.exists(file)) {

@@ -15,45 +15,49 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 
-/** A model of a hub that somebody wants to talk with: it is published unless the pool has it. */
+/**
+ * Resolves a hub model name for {@code chat} and {@code complete}, publishing the model if the pool
+ * does not have it.
+ */
 final class HubModelResolver {
     private HubModelResolver() {}
 
-    /** Whether a name is one of a hub: those of a pool's models have no slash. */
-    static boolean atHub(String named) {
-        return named.indexOf('/') >= 0;
+    /** True for a hub model name; the names of a pool's models contain no slash. */
+    static boolean isHubName(String modelName) {
+        return modelName.indexOf('/') >= 0;
     }
 
     /**
-     * Finds it, or publishes it and waits until workers have it.
+     * Finds or publishes the model, and waits until workers serve it.
      *
-     * @param note hears what happens
-     * @return its id in the pool
+     * @param note receives progress messages
+     * @return the model's id in the pool
      */
-    static String id(String named, PoolOptions pool, InferenceClient client, Consumer<String> note)
+    static String resolve(
+            String modelName, PoolOptions pool, InferenceClient client, Consumer<String> note)
             throws InterruptedException {
         try (ResourceScope lifetime = new ResourceScope()) {
-            ModelOrigin origin = lifetime.add(ModelLocator.open(named, System.getenv(), note));
+            ModelOrigin origin = lifetime.add(ModelLocator.open(modelName, System.getenv(), note));
             String name = origin.defaultName();
-            Optional<ModelInfo> there =
+            Optional<ModelInfo> existing =
                     client.models().stream()
                             .filter(model -> model.name().equals(name))
                             .filter(model -> model.withdrawnAt().isEmpty())
                             .findFirst();
-            if (there.isPresent() && there.get().ready()) {
-                return there.get().id();
+            if (existing.isPresent() && existing.get().ready()) {
+                return existing.get().id();
             }
-            if (there.isEmpty() && origin.needed()) {
+            if (existing.isEmpty() && origin.requiresServing()) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
                         "Workers need this machine to fetch %s; run 'sahkar publish %s' first."
-                                .formatted(named, named));
+                                .formatted(modelName, modelName));
             }
             note.accept(
-                    MemoryEstimate.sentence(
+                    MemoryEstimate.describe(
                             origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
-            String id = there.isPresent() ? there.get().id() : publish(origin, pool, note);
-            ModelReadiness.untilServed(pool.addresses(), pool.transport(), id);
+            String id = existing.isPresent() ? existing.get().id() : publish(origin, pool, note);
+            ModelReadiness.awaitServed(pool.addresses(), pool.transport(), id);
             return id;
         }
     }
@@ -66,11 +70,11 @@ final class HubModelResolver {
         PublishOptions options =
                 PublishOptions.local(coordinators, Time.system())
                         .withSources(List.of(), false)
-                        .with(transport);
+                        .withTransport(transport);
         try (Progress bar =
                         Progress.ofBytes(
                                 "Reading " + origin.fileName(), origin.model().fileBytes());
-                Publication published = Publisher.publish(origin, options, bar::at)) {
+                Publication published = Publisher.publish(origin, options, bar::update)) {
             published.warning().ifPresent(note);
             return published.modelId();
         } catch (StoreException e) {

@@ -18,70 +18,73 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
-/** What operators ask coordinators about members. */
-record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembership own) {
+/**
+ * An operator's client for the coordinators' identity service: join tokens, nodes and revocation.
+ */
+record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembership identity) {
     private static final int TIMEOUT_SECONDS = 15;
 
-    /** The text of a new token. */
-    String token(Role role, int uses, int minutes) {
+    /** Issues a join token and returns its text form. */
+    String issueToken(Role role, int uses, int minutes) {
         TokenRequest request =
                 TokenRequest.newBuilder()
                         .setRole(role.toWire())
                         .setUses(uses)
                         .setMinutes(minutes)
                         .build();
-        TokenReply reply = ask(stub -> stub.issueToken(request));
+        TokenReply reply = call(stub -> stub.issueToken(request));
         JoinToken token =
                 JoinToken.of(
                         reply.getCoordinatorsList(),
-                        own.credentials().orElseThrow().authority(),
+                        identity.credentials().orElseThrow().authority(),
                         reply.getSecret().toByteArray(),
                         role);
         return token.text();
     }
 
     ListNodesReply list() {
-        return ask(stub -> stub.list(ListNodesRequest.getDefaultInstance()));
+        return call(stub -> stub.list(ListNodesRequest.getDefaultInstance()));
     }
 
-    static String text(ListNodesReply members) {
+    static String text(ListNodesReply reply) {
         Table nodes = new Table("NODE", "JOINED", "KEY");
-        members.getNodesList()
+        reply.getNodesList()
                 .forEach(node ->
                         nodes.row(
-                                name(node.getNode()),
-                                HumanFormat.moment(node.getJoinedAtMillis()),
+                                nodeName(node.getNode()),
+                                HumanFormat.timestamp(node.getJoinedAtMillis()),
                                 HexFormat.of().formatHex(node.getKeyHash().toByteArray())));
         StringBuilder text = new StringBuilder(nodes.toString());
-        members.getTokensList()
+        reply.getTokensList()
                 .forEach(token ->
                         text.append(
                                 "A token lets in %d more as %s until %s.%n"
                                         .formatted(
                                                 token.getUsesLeft(),
                                                 Role.fromWire(token.getRole()).word(),
-                                                HumanFormat.moment(token.getExpiresAtMillis()))));
-        if (members.getRevoked() > 0) {
-            text.append("Revoked and not yet expired: %d.%n".formatted(members.getRevoked()));
+                                                HumanFormat.timestamp(
+                                                        token.getExpiresAtMillis()))));
+        if (reply.getRevoked() > 0) {
+            text.append("Revoked and not yet expired: %d.%n".formatted(reply.getRevoked()));
         }
         return text.toString();
     }
 
-    static Map<String, Object> fields(ListNodesReply members) {
+    static Map<String, Object> fields(ListNodesReply reply) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put(
                 "nodes",
-                members.getNodesList().stream()
+                reply.getNodesList().stream()
                         .map(node ->
                                 Json.object(
                                         "node",
-                                        name(node.getNode()),
+                                        nodeName(node.getNode()),
                                         "joined_at",
-                                        HumanFormat.moment(node.getJoinedAtMillis())))
+                                        HumanFormat.timestamp(node.getJoinedAtMillis())))
                         .toList());
         fields.put(
                 "tokens",
-                members.getTokensList().stream()
+                reply.getTokensList().stream()
                         .map(token ->
                                 Json.object(
                                         "role",
@@ -89,31 +92,31 @@ record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembership own)
                                         "uses_left",
                                         token.getUsesLeft(),
                                         "ends_at",
-                                        HumanFormat.moment(token.getExpiresAtMillis())))
+                                        HumanFormat.timestamp(token.getExpiresAtMillis())))
                         .toList());
-        fields.put("revoked", members.getRevoked());
+        fields.put("revoked", reply.getRevoked());
         return fields;
     }
 
-    private static String name(NodeReference node) {
+    private static String nodeName(NodeReference node) {
         return Role.fromWire(node.getRole()).word() + "/" + node.getId();
     }
 
     void revoke(Role role, String id) {
         NodeReference node = NodeReference.newBuilder().setRole(role.toWire()).setId(id).build();
-        var _ = ask(stub -> stub.revoke(node));
+        var _ = call(stub -> stub.revoke(node));
     }
 
-    private <A> A ask(Function<IdentityGrpc.IdentityBlockingStub, A> question) {
-        return PoolCalls.first(
+    private <A> A call(Function<IdentityGrpc.IdentityBlockingStub, A> rpc) {
+        return PoolCalls.callFirst(
                 coordinators,
-                own.transport(),
+                identity.transport(),
                 channel ->
-                        question.apply(
+                        rpc.apply(
                                 IdentityGrpc.newBlockingStub(channel)
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
-                (address, said) ->
+                (address, status) ->
                         "The coordinator at %s refuses: %s."
-                                .formatted(address, said.getDescription()));
+                                .formatted(address, status.getDescription()));
     }
 }

@@ -38,7 +38,6 @@ import picocli.CommandLine.Parameters;
             "  sahkar identity revoke worker/w-x2k4m7ab -c 192.168.1.10:7311"
         })
 final class IdentityCommand extends Subcommand {
-    /** What to do. */
     enum Action {
         INIT,
         TOKEN,
@@ -50,7 +49,7 @@ final class IdentityCommand extends Subcommand {
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private JoinTokenOption token = new JoinTokenOption();
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Parameters(
             index = "0",
@@ -116,40 +115,44 @@ final class IdentityCommand extends Subcommand {
         try {
             switch (action) {
                 case INIT -> init();
-                case TOKEN -> token();
+                case TOKEN -> issueToken();
                 case JOIN -> join();
                 case LIST -> list();
                 case REVOKE -> revoke();
             }
         } catch (IdentityException e) {
-            throw NodeMembership.failure(e);
+            throw NodeMembership.toCommandFailure(e);
         }
         return ExitCode.OK;
     }
 
-    private void token() {
-        String text = calls().token(role, uses, minutes);
-        form.print(out(), () -> Json.object("token", text), () -> text);
+    private void issueToken() {
+        String text = identityClient().issueToken(role, uses, minutes);
+        output.print(out(), () -> Json.object("token", text), () -> text);
     }
 
     private void list() {
-        ListNodesReply members = calls().list();
-        form.print(out(), () -> IdentityClient.fields(members), () -> IdentityClient.text(members));
+        ListNodesReply nodes = identityClient().list();
+        output.print(out(), () -> IdentityClient.fields(nodes), () -> IdentityClient.text(nodes));
     }
 
     private void init() throws IdentityException {
-        String own = id(Role.COORDINATOR);
+        String nodeId = nodeId(Role.COORDINATOR);
         NodeFolder folder =
-                CaBootstrap.found(
-                        data.folder("coordinator"), name, own, hosts, System.currentTimeMillis());
-        form.print(
+                CaBootstrap.create(
+                        data.createFolder("coordinator"),
+                        name,
+                        nodeId,
+                        hosts,
+                        System.currentTimeMillis());
+        output.print(
                 out(),
                 () ->
                         Json.object(
                                 "coop",
                                 name,
                                 "node",
-                                "coordinator/" + own,
+                                "coordinator/" + nodeId,
                                 "folder",
                                 folder.path().toString(),
                                 "certificate",
@@ -160,51 +163,55 @@ final class IdentityCommand extends Subcommand {
                           keys          %s (whoever can read it can make members)
                           for everyone  %s
                         """
-                                .formatted(name, own, folder.path(), folder.publicCertificate()));
+                                .formatted(
+                                        name, nodeId, folder.path(), folder.publicCertificate()));
     }
 
     private void join() throws IdentityException {
-        JoinToken given = token.token();
-        if (given == null) {
+        JoinToken joinToken = token.token();
+        if (joinToken == null) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Name the file that holds the token: --join FILE, or - to type it.");
         }
-        if (given.role() == Role.WORKER) {
+        if (joinToken.role() == Role.WORKER) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "The token is for a worker: start it with 'sahkar worker --join'.");
         }
-        NodeFolder folder = NodeFolder.in(data.folder(given.role().word()));
-        Credentials joined =
+        NodeFolder folder = NodeFolder.in(data.createFolder(joinToken.role().word()));
+        Credentials credentials =
                 new Joining(folder, System::currentTimeMillis)
                         .join(
-                                given,
-                                id(given.role()),
-                                given.role() == Role.COORDINATOR ? hosts : List.of());
-        form.print(
+                                joinToken,
+                                nodeId(joinToken.role()),
+                                joinToken.role() == Role.COORDINATOR ? hosts : List.of());
+        output.print(
                 out(),
                 () ->
                         Json.object(
                                 "coop",
-                                joined.name().coop(),
+                                credentials.name().coop(),
                                 "node",
-                                joined.name().toString(),
+                                credentials.name().toString(),
                                 "folder",
                                 folder.path().toString()),
                 () ->
                         "Joined '%s' as %s; the certificate is in %s."
-                                .formatted(joined.name().coop(), joined.name(), folder.path()));
+                                .formatted(
+                                        credentials.name().coop(),
+                                        credentials.name(),
+                                        folder.path()));
     }
 
-    private String id(Role kind) {
-        String given = id;
-        if (given != null) {
-            return given;
+    private String nodeId(Role nodeRole) {
+        String explicitId = id;
+        if (explicitId != null) {
+            return explicitId;
         }
-        return kind == Role.COORDINATOR
-                ? Identity.read(data.place("coordinator")).map(Identity::id).orElse(kind.word())
-                : kind.word();
+        return nodeRole == Role.COORDINATOR
+                ? Identity.read(data.path("coordinator")).map(Identity::id).orElse(nodeRole.word())
+                : nodeRole.word();
     }
 
     private void revoke() {
@@ -216,8 +223,8 @@ final class IdentityCommand extends Subcommand {
                             .formatted(node == null ? "w-x2k4m7ab" : node));
         }
         try {
-            Role which = Role.valueOf(parts[0].toUpperCase(Locale.ROOT));
-            calls().revoke(which, parts[1]);
+            Role nodeRole = Role.valueOf(parts[0].toUpperCase(Locale.ROOT));
+            identityClient().revoke(nodeRole, parts[1]);
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -227,20 +234,23 @@ final class IdentityCommand extends Subcommand {
         note("The certificates of %s count no more.".formatted(node));
     }
 
-    /** Operators ask with the certificate of the coordinator whose folder they can read. */
-    private IdentityClient calls() {
-        NodeMembership own = NodeMembership.in(data.place("coordinator"));
-        if (!own.present() && Identity.read(data.place("coordinator")).isPresent()) {
+    /**
+     * Returns a client that authenticates with the certificate in the local coordinator's data
+     * folder.
+     */
+    private IdentityClient identityClient() {
+        NodeMembership local = NodeMembership.load(data.path("coordinator"));
+        if (!local.hasCertificate() && Identity.read(data.path("coordinator")).isPresent()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "The pool of this machine's coordinator is open, and has no members to know. To close it, end the coordinator, found its co-operative with 'sahkar identity init', and start it again.");
         }
-        if (!own.present()) {
+        if (!local.hasCertificate()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "%s holds no coordinator's certificate: run this where the coordinator runs, or name its folder with --data."
-                            .formatted(own.folder().path()));
+                            .formatted(local.folder().path()));
         }
-        return new IdentityClient(pool.at(data.named()).addresses(), own);
+        return new IdentityClient(pool.withDataFolder(data.explicitFolder()).addresses(), local);
     }
 }

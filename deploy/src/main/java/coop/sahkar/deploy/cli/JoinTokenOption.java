@@ -13,7 +13,10 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** A token to join a co-operative with, kept off the command line, which everybody can read. */
+/**
+ * The {@code --join} option. The token is read from a file or stdin, because other users can see
+ * the command line.
+ */
 final class JoinTokenOption {
     private static final long MAX_BYTES = 8192;
     private static final Pattern WORD = Pattern.compile("[\\w-]+");
@@ -24,53 +27,56 @@ final class JoinTokenOption {
             description = {
                 "Join a co-operative first, with the token in this file, or on standard input for -. The environment can hold the token itself (SAHKAR_JOIN). It is used once: the certificate is kept in the data folder and renewed by itself."
             })
-    private @Nullable String where;
+    private @Nullable String source;
 
     /**
-     * The token; null if none was named.
+     * Reads the token; null if none was given.
      *
-     * @throws CommandFailure in a sentence that does not show it
+     * @throws CommandFailure with a message that does not reveal the token
      */
     @Nullable JoinToken token() {
-        String named = where;
-        if (named == null) {
+        String value = source;
+        if (value == null) {
             return null;
         }
         try {
-            return parse(named.contains(JoinToken.PREFIX) ? named : read(named));
+            return parse(value.contains(JoinToken.PREFIX) ? value : read(value));
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "The token cannot be read from %s (%s).".formatted(named, FileErrors.reason(e)),
+                    "The token cannot be read from %s (%s).".formatted(value, FileErrors.reason(e)),
                     e);
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--join: " + e.getMessage() + ".", e);
         }
     }
 
-    /** Reads it as it comes out of a letter: in quotes, between words, or broken into lines. */
+    /**
+     * Parses a token as pasted from an email: quoted, surrounded by text, or wrapped over several
+     * lines.
+     */
     private static JoinToken parse(String text) {
-        String begun = text.substring(Math.max(0, text.indexOf(JoinToken.PREFIX)));
-        Matcher word = WORD.matcher(begun);
+        String fromPrefix = text.substring(Math.max(0, text.indexOf(JoinToken.PREFIX)));
+        Matcher word = WORD.matcher(fromPrefix);
         try {
-            return JoinToken.parse(word.lookingAt() ? word.group() : begun);
-        } catch (IllegalArgumentException notWhole) {
-            String joined = begun.replaceAll("[\\s>\"']+", "");
+            return JoinToken.parse(word.lookingAt() ? word.group() : fromPrefix);
+        } catch (IllegalArgumentException incomplete) {
+            String joined = fromPrefix.replaceAll("[\\s>\"']+", "");
             if (!WORD.matcher(joined).matches()) {
-                throw notWhole;
+                throw incomplete;
             }
             return JoinToken.parse(joined);
         }
     }
 
-    private static String read(String named) throws IOException {
-        if (named.equals("-")) {
+    private static String read(String value) throws IOException {
+        if (value.equals("-")) {
             String line =
                     new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))
                             .readLine();
             return line == null ? "" : line;
         }
-        Path file = Path.of(named);
+        Path file = Path.of(value);
         if (Files.isRegularFile(file) && Files.size(file) > MAX_BYTES) {
             throw new IOException("it is too long for a token");
         }

@@ -21,7 +21,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Make, list and end API keys of the pool.",
             "",
-            OperatorOptions.BY_WHAT_RIGHT,
+            OperatorOptions.AUTH_HELP,
             "A member's own key makes, lists and ends keys of the member's account.",
             ""
         },
@@ -37,7 +37,6 @@ import picocli.CommandLine.Parameters;
             "A pool serves callers without a key until 'sahkar policy set anonymous=off'."
         })
 final class KeysCommand extends Subcommand {
-    /** What to do with them. */
     enum Action {
         CREATE,
         LIST,
@@ -88,7 +87,7 @@ final class KeysCommand extends Subcommand {
     @Option(names = "--label", paramLabel = "WORDS", description = "create: what the key is for.")
     private String label = "";
 
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Override
     public Integer call() {
@@ -107,11 +106,11 @@ final class KeysCommand extends Subcommand {
                         .setTier(tier)
                         .setLabel(label)
                         .build();
-        CreateKeyReply made = operator.ask(stub -> stub.createKey(request));
-        KeyMessage key = made.getKey();
+        CreateKeyReply created = operator.call(stub -> stub.createKey(request));
+        KeyMessage key = created.getKey();
         Map<String, Object> fields = fields(key);
-        fields.put("key", made.getSecret());
-        form.print(out(), () -> fields, made::getSecret);
+        fields.put("key", created.getSecret());
+        output.print(out(), () -> fields, created::getSecret);
         note(
                 "This is %s of account %s (%s, tier %s). It is shown this once; only its hash is kept."
                         .formatted(key.getId(), key.getAccount(), key.getRole(), key.getTier()));
@@ -120,9 +119,9 @@ final class KeysCommand extends Subcommand {
 
     private int list() {
         List<KeyMessage> keys =
-                operator.ask(stub -> stub.listKeys(ListKeysRequest.getDefaultInstance()))
+                operator.call(stub -> stub.listKeys(ListKeysRequest.getDefaultInstance()))
                         .getKeysList();
-        form.print(
+        output.print(
                 out(),
                 () -> keys.stream().map(KeysCommand::fields).toList(),
                 () ->
@@ -140,7 +139,7 @@ final class KeysCommand extends Subcommand {
                         key.getAccount(),
                         key.getRole(),
                         key.getTier(),
-                        HumanFormat.moment(key.getCreatedAtMillis()),
+                        HumanFormat.timestamp(key.getCreatedAtMillis()),
                         key.getRevokedAtMillis() == 0 ? "good" : "revoked",
                         key.getLabel()));
         return table;
@@ -152,11 +151,11 @@ final class KeysCommand extends Subcommand {
                     ExitCode.USAGE, "Name the key to end; 'sahkar keys list' shows their ids.");
         }
         RevokeKeyRequest request = RevokeKeyRequest.newBuilder().setKeyId(keyId).build();
-        KeyMessage ended = operator.ask(stub -> stub.revokeKey(request)).getKey();
-        form.print(
+        KeyMessage revoked = operator.call(stub -> stub.revokeKey(request)).getKey();
+        output.print(
                 out(),
-                () -> fields(ended),
-                () -> "%s of %s is good no more.".formatted(ended.getId(), ended.getAccount()));
+                () -> fields(revoked),
+                () -> "%s of %s is good no more.".formatted(revoked.getId(), revoked.getAccount()));
         return ExitCode.OK;
     }
 
@@ -167,7 +166,7 @@ final class KeysCommand extends Subcommand {
         fields.put("role", key.getRole());
         fields.put("tier", key.getTier());
         fields.put("label", key.getLabel());
-        fields.put("created_at", HumanFormat.moment(key.getCreatedAtMillis()));
+        fields.put("created_at", HumanFormat.timestamp(key.getCreatedAtMillis()));
         fields.put("good", key.getRevokedAtMillis() == 0);
         return fields;
     }

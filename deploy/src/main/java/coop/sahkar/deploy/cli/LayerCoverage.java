@@ -13,25 +13,24 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Predicate;
 
-/** Which workers serve the blocks of a model now; a pure look at a pool's status. */
+/** Computes from a pool status which workers serve each layer of each model. */
 final class LayerCoverage {
     private final PoolStatus pool;
 
     /**
-     * Some blocks of a model.
+     * A set of layers of one model.
      *
-     * @param spans as people count them, such as {@code 0-3, 6}
+     * @param spans the layers formatted for users, such as {@code 0-3, 6}
      */
     record Layers(String modelId, String spans) {
-        /** What people call the model. */
-        String model() {
+        String modelName() {
             return modelId.replaceFirst("@.*", "");
         }
 
-        /** For example {@code blocks 0-3 of tiny}. */
+        /** For example {@code layers 0-3 of tiny}. */
         @Override
         public String toString() {
-            return "blocks %s of %s".formatted(spans, model());
+            return "blocks %s of %s".formatted(spans, modelName());
         }
     }
 
@@ -39,38 +38,37 @@ final class LayerCoverage {
         this.pool = pool;
     }
 
-    /** Blocks that nobody serves, an entry for each model. */
+    /** The layers that no worker serves, one entry per model. */
     List<Layers> missing() {
-        return where(Set::isEmpty);
+        return matching(Set::isEmpty);
     }
 
-    /** Blocks that nobody would serve without this worker, or that nobody serves now. */
+    /** The layers that would be unserved without this worker, including those that already are. */
     List<Layers> missingWithout(String workerId) {
-        return where(Set.of(workerId)::containsAll);
+        return matching(Set.of(workerId)::containsAll);
     }
 
-    /** Blocks that this worker alone serves. */
-    List<Layers> onlyAt(String workerId) {
-        return where(Set.of(workerId)::equals);
+    List<Layers> servedOnlyBy(String workerId) {
+        return matching(Set.of(workerId)::equals);
     }
 
-    /** Blocks that one worker alone serves, whichever. */
-    List<Layers> single() {
-        return where(ids -> ids.size() == 1);
+    /** The layers that exactly one worker serves. */
+    List<Layers> unreplicated() {
+        return matching(ids -> ids.size() == 1);
     }
 
-    private List<Layers> where(Predicate<Set<String>> holders) {
+    private List<Layers> matching(Predicate<Set<String>> workerIdsTest) {
         List<Layers> found = new ArrayList<>();
         for (ModelCoverage model : pool.getModelsList()) {
             List<Span> spans = new ArrayList<>();
             int first = -1;
             for (int block = 0; block <= model.getBlockCount(); block++) {
-                boolean one =
+                boolean matches =
                         block < model.getBlockCount()
-                                && holders.test(of(model.getModelId(), block));
-                if (one && first < 0) {
+                                && workerIdsTest.test(workersServing(model.getModelId(), block));
+                if (matches && first < 0) {
                     first = block;
-                } else if (!one && first >= 0) {
+                } else if (!matches && first >= 0) {
                     spans.add(new Span(first, block));
                     first = -1;
                 }
@@ -82,11 +80,12 @@ final class LayerCoverage {
         return found;
     }
 
-    private Set<String> of(String modelId, int block) {
+    private Set<String> workersServing(String modelId, int block) {
         Set<String> ids = new TreeSet<>();
         for (WorkerStatus worker : pool.getWorkersList()) {
-            boolean here = worker.getPresent() || worker.getLeaving();
-            if (here && worker.getShardsList().stream().anyMatch(s -> serves(s, modelId, block))) {
+            boolean connected = worker.getPresent() || worker.getLeaving();
+            if (connected
+                    && worker.getShardsList().stream().anyMatch(s -> serves(s, modelId, block))) {
                 ids.add(worker.getHello().getWorkerId());
             }
         }

@@ -12,16 +12,16 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** Reads the co-operative's books. */
+/** Reads the co-operative's ledger from a coordinator. */
 final class LedgerClient {
     private static final int TIMEOUT_SECONDS = 30;
 
     private LedgerClient() {}
 
-    /** The books as the first coordinator that can show them has them; all of one moment. */
+    /** Reads a consistent snapshot of the ledger from the first available coordinator. */
     static LedgerSnapshot read(
             List<CoordinatorAddress> coordinators, Transport transport, LedgerRequest request) {
-        return PoolCalls.first(
+        return PoolCalls.callFirst(
                 coordinators,
                 transport,
                 channel ->
@@ -29,23 +29,24 @@ final class LedgerClient {
                                 LedgerGrpc.newBlockingStub(channel)
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                         .read(request)),
-                (address, said) ->
+                (address, status) ->
                         "The coordinator at %s cannot show its books: %s"
-                                .formatted(address, said.getDescription()));
+                                .formatted(address, status.getDescription()));
     }
 
     private static LedgerSnapshot read(Iterator<LedgerPart> parts) {
-        LedgerPart.Builder all = LedgerPart.newBuilder();
+        LedgerPart.Builder merged = LedgerPart.newBuilder();
         while (parts.hasNext()) {
-            all.mergeFrom(parts.next());
+            merged.mergeFrom(parts.next());
         }
-        return new LedgerSnapshot(all.getHead(), all.getAccountsList(), all.getPostingsList());
+        return new LedgerSnapshot(
+                merged.getHead(), merged.getAccountsList(), merged.getPostingsList());
     }
 
     /**
-     * The books, or what was wanted of them.
+     * The ledger, or the requested part of it.
      *
-     * @param accounts by name
+     * @param accounts sorted by name
      * @param postings oldest first
      */
     record LedgerSnapshot(

@@ -36,7 +36,6 @@ import picocli.CommandLine.Parameters;
             "  sahkar ledger statement worker/w-3f2a"
         })
 final class LedgerCommand extends Subcommand {
-    /** What to do with the books. */
     enum Action {
         BALANCES,
         EXPORT,
@@ -44,7 +43,7 @@ final class LedgerCommand extends Subcommand {
     }
 
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Parameters(
             index = "0",
@@ -60,33 +59,34 @@ final class LedgerCommand extends Subcommand {
             paramLabel = "FILE|NAME",
             arity = "0..1",
             description = "Where to write the export, or whose statement.")
-    private @Nullable String object;
+    private @Nullable String argument;
 
     @Option(
             names = "--known",
             description =
                     "Take what the coordinator knows at the moment. Without it the answer holds everything that any coordinator had posted when it was asked, which needs a majority of them.")
-    private boolean known;
+    private boolean allowStale;
 
     @Override
     public Integer call() {
         return switch (action) {
             case BALANCES -> balances();
-            case EXPORT -> export(Path.of(named("a file to write, such as books.csv")));
+            case EXPORT -> export(Path.of(requireArgument("a file to write, such as books.csv")));
             case STATEMENT ->
-                    statement(named("an account, such as one that 'sahkar ledger' lists"));
+                    statement(
+                            requireArgument("an account, such as one that 'sahkar ledger' lists"));
         };
     }
 
-    private String named(String what) {
-        String given = object;
-        if (given == null) {
+    private String requireArgument(String description) {
+        String value = argument;
+        if (value == null) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "'sahkar ledger %s' needs %s."
-                            .formatted(action.name().toLowerCase(Locale.ROOT), what));
+                            .formatted(action.name().toLowerCase(Locale.ROOT), description));
         }
-        return given;
+        return value;
     }
 
     private LedgerSnapshot read(String account, boolean postings) {
@@ -96,24 +96,24 @@ final class LedgerCommand extends Subcommand {
                 LedgerRequest.newBuilder()
                         .setAccount(account)
                         .setPostings(postings)
-                        .setLatest(!known)
+                        .setLatest(!allowStale)
                         .build());
     }
 
     private int balances() {
-        if (object != null) {
+        if (argument != null) {
             throw new CommandFailure(ExitCode.USAGE, "'sahkar ledger balances' takes no name.");
         }
-        LedgerSnapshot books = read("", false);
-        form.print(out(), () -> LedgerReport.fields(books), () -> LedgerReport.balances(books));
-        return checked(books);
+        LedgerSnapshot ledger = read("", false);
+        output.print(out(), () -> LedgerReport.fields(ledger), () -> LedgerReport.balances(ledger));
+        return verifyZeroSum(ledger);
     }
 
     private int export(Path file) {
-        LedgerSnapshot books = read("", true);
+        LedgerSnapshot ledger = read("", true);
         boolean json = file.toString().endsWith(".json");
         String text =
-                json ? Json.write(LedgerReport.fields(books)) + "\n" : LedgerReport.csv(books);
+                json ? Json.write(LedgerReport.fields(ledger)) + "\n" : LedgerReport.csv(ledger);
         Path partial = file.resolveSibling(file.getFileName() + ".partial");
         try {
             Files.writeString(partial, text, StandardCharsets.UTF_8);
@@ -125,9 +125,9 @@ final class LedgerCommand extends Subcommand {
                             .formatted(file, FileErrors.reason(e)),
                     e);
         }
-        int accounts = books.accounts().size();
-        int postings = books.postings().size();
-        form.print(
+        int accounts = ledger.accounts().size();
+        int postings = ledger.postings().size();
+        output.print(
                 out(),
                 () ->
                         Json.object(
@@ -138,29 +138,33 @@ final class LedgerCommand extends Subcommand {
                                 "postings",
                                 postings),
                 () -> "%d accounts and %d postings are in %s".formatted(accounts, postings, file));
-        return checked(books);
+        return verifyZeroSum(ledger);
     }
 
     private int statement(String name) {
-        LedgerSnapshot books = read(name, true);
-        if (books.accounts().isEmpty()) {
-            books = read("worker/" + name, true);
+        LedgerSnapshot ledger = read(name, true);
+        if (ledger.accounts().isEmpty()) {
+            ledger = read("worker/" + name, true);
         }
-        if (books.accounts().isEmpty()) {
+        if (ledger.accounts().isEmpty()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "No account %s has earned or spent anything; 'sahkar ledger' lists those that have."
                             .formatted(name));
         }
-        LedgerSnapshot found = books;
-        form.print(out(), () -> LedgerReport.fields(found), () -> LedgerReport.statement(found));
+        LedgerSnapshot result = ledger;
+        output.print(
+                out(), () -> LedgerReport.fields(result), () -> LedgerReport.statement(result));
         return ExitCode.OK;
     }
 
-    /** The books are added up here once more, from the accounts themselves. */
-    private static int checked(LedgerSnapshot books) {
-        long sum = books.accounts().stream().mapToLong(LedgerAccount::getBalanceMicros).sum();
-        if (sum != 0 || books.head().getSumMicros() != 0) {
+    /**
+     * Verifies independently of the coordinator that the balances sum to zero; returns the exit
+     * code.
+     */
+    private static int verifyZeroSum(LedgerSnapshot ledger) {
+        long sum = ledger.accounts().stream().mapToLong(LedgerAccount::getBalanceMicros).sum();
+        if (sum != 0 || ledger.head().getSumMicros() != 0) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "The balances add up to %s, not to zero: stop the coordinators and keep their data folders."

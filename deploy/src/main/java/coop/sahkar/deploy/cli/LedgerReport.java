@@ -12,28 +12,30 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** The books as tables, CSV and JSON. Amounts are whole micro-credits; tables show credits. */
+/**
+ * Formats the ledger as tables, CSV and JSON. Amounts are whole micro-credits; tables show credits.
+ */
 final class LedgerReport {
-    private static final long MICROS = 1_000_000;
+    private static final long MICROS_PER_CREDIT = 1_000_000;
 
     private LedgerReport() {}
 
-    /** For example {@code -0.000123}. */
+    /** Formats micro-credits as credits, for example {@code -0.000123}. */
     static String credits(long micros) {
-        long whole = Math.abs(micros / MICROS);
-        long rest = Math.abs(micros % MICROS);
-        String digits = Long.toString(MICROS + rest).substring(1);
+        long whole = Math.abs(micros / MICROS_PER_CREDIT);
+        long fraction = Math.abs(micros % MICROS_PER_CREDIT);
+        String digits = Long.toString(MICROS_PER_CREDIT + fraction).substring(1);
         return (micros < 0 ? "-" : "") + whole + "." + digits;
     }
 
-    static String balances(LedgerSnapshot books) {
-        LedgerHead head = books.head();
-        if (books.accounts().isEmpty()) {
+    static String balances(LedgerSnapshot ledger) {
+        LedgerHead head = ledger.head();
+        if (ledger.accounts().isEmpty()) {
             return "Nothing has been earned or spent yet. What is asked now is posted within %d s.\n"
-                    .formatted(seconds(head));
+                    .formatted(postingIntervalSeconds(head));
         }
         Table table = new Table("ACCOUNT", "BALANCE", "EARNED", "SPENT", "TURNS", "WORKERS");
-        for (LedgerAccount account : books.accounts()) {
+        for (LedgerAccount account : ledger.accounts()) {
             table.row(
                     account.getName(),
                     credits(account.getBalanceMicros()),
@@ -56,15 +58,15 @@ final class LedgerReport {
                         .formatted(
                                 head.getAnswerPriceMicros(),
                                 head.getPromptPriceMicros(),
-                                time(head.getAtMillis()));
+                                formatTime(head.getAtMillis()));
     }
 
-    private static int seconds(LedgerHead head) {
+    private static int postingIntervalSeconds(LedgerHead head) {
         return Math.max(1, Math.ceilDiv(head.getUsageIntervalMillis(), 1000));
     }
 
-    static String statement(LedgerSnapshot books) {
-        LedgerAccount account = books.accounts().getFirst();
+    static String statement(LedgerSnapshot ledger) {
+        LedgerAccount account = ledger.accounts().getFirst();
         StringBuilder text = new StringBuilder();
         text.append("Account %s\n".formatted(account.getName()));
         text.append("  balance  %s credits\n".formatted(credits(account.getBalanceMicros())));
@@ -74,13 +76,13 @@ final class LedgerReport {
         if (account.getWorkersCount() > 0) {
             text.append("  workers  %s\n".formatted(String.join(" ", account.getWorkersList())));
         }
-        if (books.postings().isEmpty()) {
+        if (ledger.postings().isEmpty()) {
             return text.append("\nNo posting of it is kept any more.\n").toString();
         }
         Table table = new Table("TIME (UTC)", "BY", "BATCH", "EARNED", "SPENT");
-        for (LedgerPosting posting : books.postings()) {
+        for (LedgerPosting posting : ledger.postings()) {
             table.row(
-                    time(posting.getAtMillis()),
+                    formatTime(posting.getAtMillis()),
                     posting.getCoordinator(),
                     posting.getSequence() == 0 ? "exclusion" : posting.getSequence(),
                     credits(sum(posting.getEarnedList())),
@@ -93,52 +95,53 @@ final class LedgerReport {
         return amounts.stream().mapToLong(LedgerAmount::getMicros).sum();
     }
 
-    private static String time(long millis) {
+    private static String formatTime(long millis) {
         return Instant.ofEpochMilli(millis).truncatedTo(ChronoUnit.SECONDS).toString();
     }
 
-    /** Names hold neither commas nor quotes. */
-    static String csv(LedgerSnapshot books) {
+    /** Needs no escaping, because names contain neither commas nor quotes. */
+    static String csv(LedgerSnapshot ledger) {
         StringBuilder csv =
                 new StringBuilder(
                         "kind,account,time,coordinator,batch,earned_micros,spent_micros,balance_micros\n");
-        for (LedgerAccount account : books.accounts()) {
+        for (LedgerAccount account : ledger.accounts()) {
             csv.append(
                     "account,%s,%s,,,%d,%d,%d\n"
                             .formatted(
                                     account.getName(),
-                                    time(books.head().getAtMillis()),
+                                    formatTime(ledger.head().getAtMillis()),
                                     account.getEarnedMicros(),
                                     account.getSpentMicros(),
                                     account.getBalanceMicros()));
         }
-        for (LedgerPosting posting : books.postings()) {
-            posting.getSpentList().forEach(a -> csv.append(line(posting, a, 0, a.getMicros())));
-            posting.getEarnedList().forEach(a -> csv.append(line(posting, a, a.getMicros(), 0)));
+        for (LedgerPosting posting : ledger.postings()) {
+            posting.getSpentList().forEach(a -> csv.append(csvLine(posting, a, 0, a.getMicros())));
+            posting.getEarnedList().forEach(a -> csv.append(csvLine(posting, a, a.getMicros(), 0)));
         }
         return csv.toString();
     }
 
-    private static String line(LedgerPosting posting, LedgerAmount of, long earned, long spent) {
+    private static String csvLine(
+            LedgerPosting posting, LedgerAmount amount, long earned, long spent) {
         return "posting,%s,%s,%s,%d,%d,%d,\n"
                 .formatted(
-                        of.getAccount(),
-                        time(posting.getAtMillis()),
+                        amount.getAccount(),
+                        formatTime(posting.getAtMillis()),
                         posting.getCoordinator(),
                         posting.getSequence(),
                         earned,
                         spent);
     }
 
-    static Map<String, Object> fields(LedgerSnapshot books) {
+    static Map<String, Object> fields(LedgerSnapshot ledger) {
         Map<String, Object> fields = new LinkedHashMap<>();
-        fields.put("at", time(books.head().getAtMillis()));
-        fields.put("sum_micros", books.head().getSumMicros());
-        fields.put("earned_micros", books.head().getEarnedMicros());
-        fields.put("prompt_price_micros", books.head().getPromptPriceMicros());
-        fields.put("answer_price_micros", books.head().getAnswerPriceMicros());
-        fields.put("accounts", books.accounts().stream().map(LedgerReport::fields).toList());
-        fields.put("postings", books.postings().stream().map(LedgerReport::fields).toList());
+        fields.put("at", formatTime(ledger.head().getAtMillis()));
+        fields.put("sum_micros", ledger.head().getSumMicros());
+        fields.put("earned_micros", ledger.head().getEarnedMicros());
+        fields.put("prompt_price_micros", ledger.head().getPromptPriceMicros());
+        fields.put("answer_price_micros", ledger.head().getAnswerPriceMicros());
+        fields.put("accounts", ledger.accounts().stream().map(LedgerReport::fields).toList());
+        fields.put("postings", ledger.postings().stream().map(LedgerReport::fields).toList());
         return fields;
     }
 
@@ -155,7 +158,7 @@ final class LedgerReport {
 
     private static Map<String, Object> fields(LedgerPosting posting) {
         Map<String, Object> fields = new LinkedHashMap<>();
-        fields.put("at", time(posting.getAtMillis()));
+        fields.put("at", formatTime(posting.getAtMillis()));
         fields.put("coordinator", posting.getCoordinator());
         fields.put("batch", posting.getSequence());
         fields.put("spent_micros", amounts(posting.getSpentList()));

@@ -5,13 +5,13 @@ import ch.qos.logback.core.filter.Filter;
 import ch.qos.logback.core.spi.FilterReply;
 
 /**
- * Keeps what libraries say of themselves from operators, who can do nothing about it: log files
- * have it, and {@code -vv} shows it.
+ * Hides third-party log messages from the console, because operators cannot act on them. Log files
+ * contain them, and {@code -vv} shows them.
  */
 final class LibraryLogFilter extends Filter<ILoggingEvent> {
     @Override
     public FilterReply decide(ILoggingEvent event) {
-        boolean ours = event.getLoggerName().startsWith(Logging.OURS);
-        return ours || Logging.stackTraces() ? FilterReply.NEUTRAL : FilterReply.DENY;
+        boolean fromSahkar = event.getLoggerName().startsWith(Logging.SAHKAR_LOGGER);
+        return fromSahkar || Logging.showsStackTraces() ? FilterReply.NEUTRAL : FilterReply.DENY;
     }
 }

@@ -7,9 +7,12 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** Where a command serves workers, and what they are told of it. */
+/**
+ * Options for the address where a command accepts connections from workers, and the host it
+ * advertises.
+ */
 final class ListenOptions {
-    private static final Endpoint USUAL = new Endpoint("127.0.0.1", 0);
+    private static final Endpoint DEFAULT_LISTEN = new Endpoint("127.0.0.1", 0);
 
     @Option(
             names = "--listen",
@@ -17,7 +20,7 @@ final class ListenOptions {
             converter = Endpoint.Converter.class,
             description =
                     "Where workers connect to this one; port 0 picks one. Default: for a worker as at its last start, at first 127.0.0.1:0, this machine only; for publish where the coordinator sees this machine, if it has a certificate.")
-    private @Nullable Endpoint at;
+    private @Nullable Endpoint listen;
 
     @Option(
             names = "--advertise",
@@ -26,25 +29,28 @@ final class ListenOptions {
                     "The name workers reach this machine under. Default: that of --listen, or the machine's own for 0.0.0.0.")
     private @Nullable String advertised;
 
-    Endpoint at() {
-        return at == null ? USUAL : at;
+    Endpoint listen() {
+        return listen == null ? DEFAULT_LISTEN : listen;
     }
 
     String advertised() {
-        return advertised == null ? at().advertised().host() : name(advertised, at().port());
+        return advertised == null
+                ? listen().advertised().host()
+                : parseAdvertisedHost(advertised, listen().port());
     }
 
     /**
-     * Where nobody said where to listen: at the address that a coordinator sees, so that workers of
-     * other machines get here. Unencrypted it stays with this machine, and that is said.
+     * Without {@code --listen}, listens on the local address that routes to the coordinator, so
+     * that remote workers can connect. Without TLS it stays on loopback and prints a hint.
      */
-    void facing(CoordinatorAddress coordinator, boolean encrypted, Consumer<String> note) {
-        String host = Endpoint.facing(coordinator);
-        if (at != null || new Endpoint(host, 0).loopback()) {
+    void defaultToAddressFacing(
+            CoordinatorAddress coordinator, boolean encrypted, Consumer<String> note) {
+        String host = Endpoint.localAddressFacing(coordinator);
+        if (listen != null || new Endpoint(host, 0).isLoopback()) {
             return;
         }
         if (encrypted) {
-            at = new Endpoint(host, 0);
+            listen = new Endpoint(host, 0);
         } else {
             note.accept(
                     "Only workers of this machine can fetch from here. For others, add --listen %s:0 --expose-without-encryption."
@@ -52,37 +58,39 @@ final class ListenOptions {
         }
     }
 
-    /** A name as people copy it: out of a browser, or with the port that it has anyway. */
-    private static String name(String written, int port) {
-        String text = Endpoint.bare(written);
+    /** Parses {@code --advertise} leniently: accepts a URL, or a port equal to the listen port. */
+    private static String parseAdvertisedHost(String input, int port) {
+        String text = Endpoint.stripUrl(input);
         String bare = text.replaceFirst("^\\[(.*)]$", "$1");
         boolean ipv6 = bare.indexOf(':') != bare.lastIndexOf(':') && !bare.contains("]");
         if (ipv6 || bare.matches("[^\\s/:@]+")) {
             return bare;
         }
-        Endpoint whole = Endpoint.parse(text);
-        if (whole.port() != port) {
+        Endpoint endpoint = Endpoint.parse(text);
+        if (endpoint.port() != port) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--advertise takes a name without a port: others come to the port of --listen; name %d there, and forward the same."
-                            .formatted(whole.port()));
+                            .formatted(endpoint.port()));
         }
-        return whole.host();
+        return endpoint.host();
     }
 
     /**
-     * Takes what was not said from the last start of a node.
+     * Fills in unspecified options from the node's previous start.
      *
-     * @param folder of its data
+     * @param folder the node's data folder
      */
-    SavedAddresses recall(Path folder) {
-        SavedAddresses all = SavedAddresses.of(folder, at, List.of(), USUAL);
+    SavedAddresses resolveWithSaved(Path folder) {
+        SavedAddresses addresses =
+                SavedAddresses.resolve(folder, listen, List.of(), DEFAULT_LISTEN);
         if (advertised != null) {
-            List<String> told = List.of(name(advertised, all.listen().port()));
-            all = new SavedAddresses(all.listen(), told, all.recalled());
+            List<String> hosts =
+                    List.of(parseAdvertisedHost(advertised, addresses.listen().port()));
+            addresses = new SavedAddresses(addresses.listen(), hosts, addresses.restored());
         }
-        at = all.listen();
-        advertised = all.advertised().isEmpty() ? null : all.advertised().getFirst();
-        return all;
+        listen = addresses.listen();
+        advertised = addresses.advertised().isEmpty() ? null : addresses.advertised().getFirst();
+        return addresses;
     }
 }

@@ -26,41 +26,45 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The work of {@code sahkar publish} and {@code sahkar doctor} for operators who ask a coordinator
- * in a browser.
+ * Implements {@code sahkar publish} and {@code sahkar doctor} inside a coordinator, for operators
+ * who use its web page.
  */
 final class LocalOperatorTools implements OperatorTools {
     private static final Logger LOG = LoggerFactory.getLogger(LocalOperatorTools.class);
 
-    /** Folders below one that may be published from. */
-    private static final int DEEPEST = 4;
+    /** How many folder levels are searched for models to publish. */
+    private static final int MAX_DEPTH = 4;
 
-    private static final int MOST_FILES = 500;
+    private static final int MAX_FILES = 500;
 
     private final Coordinator coordinator;
     private final Path data;
     private final Path backups;
-    private final List<Path> folders;
-    private volatile GatewayAddress gate =
+    private final List<Path> publishFolders;
+    private volatile GatewayAddress gateway =
             new GatewayAddress(new Endpoint("127.0.0.1", 0), "127.0.0.1");
 
-    /** Where the coordinator listens, and the host under which others reach it. */
+    /** The gateway's listen address and advertised host. */
     private record GatewayAddress(Endpoint listen, String advertisedHost) {}
 
     /**
-     * @param data folder below which the nodes of this machine keep theirs
-     * @param backups folder of the coordinator's
-     * @param folders whose GGUF files may be published
-     * @throws CommandFailure if one of them is none
+     * Creates the tools.
+     *
+     * @param data the base data folder of this machine's nodes
+     * @param backups the coordinator's backup folder
+     * @param publishFolders the folders whose GGUF files may be published
+     * @throws CommandFailure if one of those folders does not exist
      */
-    LocalOperatorTools(Coordinator coordinator, Path data, Path backups, List<Path> folders) {
+    LocalOperatorTools(
+            Coordinator coordinator, Path data, Path backups, List<Path> publishFolders) {
         this.coordinator = coordinator;
         this.data = data;
         this.backups = backups;
-        this.folders = folders.stream().map(LocalOperatorTools::checked).toList();
+        this.publishFolders =
+                publishFolders.stream().map(LocalOperatorTools::requireFolder).toList();
     }
 
-    private static Path checked(Path folder) {
+    private static Path requireFolder(Path folder) {
         if (!Files.isDirectory(folder)) {
             throw new CommandFailure(
                     ExitCode.USAGE, "--publish-from: there is no folder %s.".formatted(folder));
@@ -68,54 +72,56 @@ final class LocalOperatorTools implements OperatorTools {
         return folder.toAbsolutePath().normalize();
     }
 
-    /** The gateway is open. */
-    void opened(Endpoint listen, String advertisedHost) {
-        gate = new GatewayAddress(listen, advertisedHost);
+    /** Records the gateway's address once it is bound. */
+    void onGatewayStarted(Endpoint listen, String advertisedHost) {
+        gateway = new GatewayAddress(listen, advertisedHost);
     }
 
     @Override
-    public List<Map<String, Object>> findings() throws InterruptedException {
-        PoolStatus own = coordinator.status();
+    public List<Map<String, Object>> diagnose() throws InterruptedException {
+        PoolStatus status = coordinator.status();
         try {
-            HealthSnapshot seen =
-                    HealthSnapshot.here(
+            HealthSnapshot snapshot =
+                    HealthSnapshot.collect(
                             data,
                             backups,
-                            own.getSoftware(),
+                            status.getSoftware(),
                             "",
-                            Optional.of(own),
-                            others(own),
+                            Optional.of(status),
+                            peerStatuses(status),
                             _ -> false);
-            return Diagnosis.of(seen).stream().map(Finding::fields).toList();
+            return Diagnosis.of(snapshot).stream().map(Finding::fields).toList();
         } catch (CommandFailure unreadable) {
-            String what = String.valueOf(unreadable.getMessage()).replaceFirst("\\.$", "");
-            Map<String, Object> reason = Map.of("reason", what);
+            String message = String.valueOf(unreadable.getMessage()).replaceFirst("\\.$", "");
+            Map<String, Object> reason = Map.of("reason", message);
             return List.of(Finding.of(Urgency.SOON, FindingType.UNREADABLE, reason).fields());
         }
     }
 
-    /** The other coordinators by their addresses, as they answer. */
-    private Map<String, Optional<PoolStatus>> others(PoolStatus own) throws InterruptedException {
-        return CoordinatorStatuses.ask(
+    /** The status of the other coordinators by address; empty for those that do not respond. */
+    private Map<String, Optional<PoolStatus>> peerStatuses(PoolStatus status)
+            throws InterruptedException {
+        return CoordinatorStatuses.fetch(
                 coordinator
                         .pool()
                         .state()
                         .cluster()
-                        .gatewaysBeside(own.getCoordinatorId())
+                        .gatewaysExcept(status.getCoordinatorId())
                         .values(),
                 coordinator.transport());
     }
 
     @Override
-    public List<String> files() {
+    public List<String> publishableFiles() {
         List<String> found = new ArrayList<>();
-        for (Path folder : folders) {
+        for (Path folder : publishFolders) {
             try (Stream<Path> files =
                     Files.find(
                             folder,
-                            DEEPEST,
-                            (path, about) -> about.isRegularFile() && model(path.toString()))) {
-                files.limit(MOST_FILES).map(Path::toString).sorted().forEach(found::add);
+                            MAX_DEPTH,
+                            (path, attributes) ->
+                                    attributes.isRegularFile() && isModelFile(path.toString()))) {
+                files.limit(MAX_FILES).map(Path::toString).sorted().forEach(found::add);
             } catch (IOException | UncheckedIOException e) {
                 LOG.warn("{} cannot be looked through for models: {}", folder, e.toString());
             }
@@ -123,48 +129,51 @@ final class LocalOperatorTools implements OperatorTools {
         return found;
     }
 
-    /** Of a model in several files the first stands for all. */
-    private static boolean model(String path) {
+    /** True for a GGUF model file; of a split model, only the first part counts. */
+    private static boolean isModelFile(String path) {
         return GgufFileName.isGguf(path)
                 && !Sidecars.isSidecar(path)
                 && PartName.of(path).map(part -> part.number() == 1).orElse(true);
     }
 
     @Override
-    public PublishedModel publish(String model, ProgressListener news)
+    public PublishedModel publish(String model, ProgressListener listener)
             throws IOException, InterruptedException {
-        Optional<Path> file = Optional.of(model).filter(files()::contains).map(Path::of);
+        Optional<Path> file = Optional.of(model).filter(publishableFiles()::contains).map(Path::of);
         if (file.isEmpty() && model.startsWith("/")) {
             throw new IOException(
                     "%s is no GGUF file of a folder that the coordinator was given with --publish-from."
                             .formatted(model));
         }
-        GatewayAddress at = gate;
+        GatewayAddress address = gateway;
         try {
-            ModelOrigin origin = ModelLocator.open(model, file, System.getenv(), news::note);
-            news.note(room(origin));
+            ModelOrigin origin =
+                    ModelLocator.open(model, file, System.getenv(), listener::onNotice);
+            listener.onNotice(describeMemoryNeeded(origin));
             PublishOptions options =
-                    PublishOptions.local(List.of(at.listen().here().toString()), coordinator.time())
-                            .withSources(List.of(), origin.needed())
+                    PublishOptions.local(
+                                    List.of(address.listen().forLocalClient().toString()),
+                                    coordinator.time())
+                            .withSources(List.of(), origin.requiresServing())
                             .withBind(
-                                    new InetSocketAddress(at.listen().host(), 0),
-                                    at.advertisedHost())
-                            .with(coordinator.transport());
-            Publication published = Publisher.publish(origin, options, news::read);
-            published.warning().ifPresent(news::note);
-            PublishCommand.withoutChat(published).ifPresent(news::note);
+                                    new InetSocketAddress(address.listen().host(), 0),
+                                    address.advertisedHost())
+                            .withTransport(coordinator.transport());
+            Publication published = Publisher.publish(origin, options, listener::onProgress);
+            published.warning().ifPresent(listener::onNotice);
+            PublishCommand.chatWarning(published).ifPresent(listener::onNotice);
             return new ActivePublication(published);
         } catch (CommandFailure | StoreException e) {
             throw new IOException(e.getMessage(), e);
         }
     }
 
-    private String room(ModelOrigin origin) {
+    private String describeMemoryNeeded(ModelOrigin origin) {
         try {
-            return MemoryEstimate.sentence(origin, "", coordinator.status());
-        } catch (CommandFailure unfit) {
+            return MemoryEstimate.describe(origin, "", coordinator.status());
+        } catch (CommandFailure unsupported) {
             origin.close();
-            throw unfit;
+            throw unsupported;
         }
     }
 

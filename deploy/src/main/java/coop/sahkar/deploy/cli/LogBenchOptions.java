@@ -14,18 +14,18 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** What {@code sahkar bench --log} takes. */
+/** The options and runner of {@code sahkar bench --log}, the Raft log benchmark. */
 final class LogBenchOptions {
     private static final int WORKERS = 10_000;
     private static final int REQUESTS_PER_SECOND = 1_000;
-    private static final int MOST_SECONDS = 600;
-    private static final int MOST_WRITERS = 1_000;
+    private static final int MAX_SECONDS = 600;
+    private static final int MAX_WRITERS = 1_000;
 
     @Option(
             names = "--log",
             description =
                     "Instead of a chain, write to a log of three nodes, in one process and on this disk: registrations of workers, full batches of usage, and placements, in a pool of 10,000 workers. First each as fast as it goes, then all as often as that pool and 1,000 requests a second need.")
-    private boolean wanted;
+    private boolean enabled;
 
     @Option(
             names = "--writers",
@@ -41,17 +41,16 @@ final class LogBenchOptions {
             description = "With --log: length of each part. Default: 15.")
     private int seconds;
 
-    boolean wanted() {
-        return wanted;
+    boolean enabled() {
+        return enabled;
     }
 
-    /** Measures. */
     LogReport measure(Consumer<String> steps) throws IOException {
-        if (writers < 1 || writers > MOST_WRITERS || seconds < 1 || seconds > MOST_SECONDS) {
+        if (writers < 1 || writers > MAX_WRITERS || seconds < 1 || seconds > MAX_SECONDS) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--writers takes 1 to %d, --seconds 1 to %d."
-                            .formatted(MOST_WRITERS, MOST_SECONDS));
+                            .formatted(MAX_WRITERS, MAX_SECONDS));
         }
         Path folder = Files.createTempDirectory("sahkar-log-");
         LogBench.Plan plan = new LogBench.Plan(WORKERS, REQUESTS_PER_SECOND, writers, seconds);
@@ -66,7 +65,8 @@ final class LogBenchOptions {
 
     private static final class DeletingVisitor extends SimpleFileVisitor<Path> {
         @Override
-        public FileVisitResult visitFile(Path file, BasicFileAttributes facts) throws IOException {
+        public FileVisitResult visitFile(Path file, BasicFileAttributes attributes)
+                throws IOException {
             Files.delete(file);
             return FileVisitResult.CONTINUE;
         }

@@ -16,12 +16,13 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Turns {@code -v} and {@code -vv} into log levels, and keeps a log file for what runs long. */
+/** Maps {@code -v} and {@code -vv} to log levels, and adds a log file for long-running commands. */
 final class Logging {
-    static final String OURS = "coop.sahkar";
+    static final String SAHKAR_LOGGER = "coop.sahkar";
 
     /**
-     * They warn of what is no fault; the last one of a connection that comes as its server ends.
+     * Loggers with harmless warnings; the last warns about connections that arrive during server
+     * shutdown.
      */
     private static final List<String> NOISY =
             List.of(
@@ -29,91 +30,97 @@ final class Logging {
                     "com.linecorp.armeria",
                     "io.grpc.netty.shaded.io.netty.channel.ChannelInitializer");
 
-    private static final FileSize LARGEST_FILE = FileSize.valueOf("10 MB");
-    private static final int OLD_FILES = 3;
+    private static final FileSize MAX_FILE_SIZE = FileSize.valueOf("10 MB");
+    private static final int MAX_OLD_FILES = 3;
 
     private static volatile int verbosity;
 
-    /** Null until somebody asks for a logger: commands that need none are sooner over. */
+    /**
+     * Null until the first logger is requested, so that commands without logging skip Logback's
+     * startup.
+     */
     private static volatile @Nullable LoggerContext logback;
 
     private Logging() {}
 
     /**
-     * @param count how often {@code -v} was given: 0 warnings, 1 what happens, 2 everything
+     * Sets the log levels.
+     *
+     * @param count the number of {@code -v} flags: 0 for WARN, 1 for INFO, 2 for DEBUG
      */
-    static void verbosity(int count) {
+    static void setVerbosity(int count) {
         verbosity = count;
-        // Libraries that know only the JDK's own logging: on stderr too, and as quiet.
+        // Keep libraries that use java.util.logging (also on stderr) equally quiet.
         java.util.logging.Logger.getLogger("")
                 .setLevel(
                         count > 1 ? java.util.logging.Level.INFO : java.util.logging.Level.SEVERE);
-        LoggerContext begun = logback;
-        if (begun != null) {
-            setLevels(begun, count);
+        LoggerContext context = logback;
+        if (context != null) {
+            setLevels(context, count);
         }
     }
 
-    /** Logback begins, and is told how much to say. */
-    static void begin(LoggerContext context) {
+    /** Applies the current verbosity when Logback initializes. */
+    static void onLogbackStart(LoggerContext context) {
         logback = context;
         setLevels(context, verbosity);
     }
 
     private static void setLevels(LoggerContext context, int count) {
-        context.getLogger(OURS).setLevel(level(count));
+        context.getLogger(SAHKAR_LOGGER).setLevel(level(count));
         context.getLogger(Logger.ROOT_LOGGER_NAME).setLevel(count > 1 ? Level.INFO : Level.WARN);
         for (String noisy : NOISY) {
             context.getLogger(noisy).setLevel(count > 1 ? Level.INFO : Level.ERROR);
         }
     }
 
-    static boolean stackTraces() {
+    static boolean showsStackTraces() {
         return verbosity > 1;
     }
 
-    /** Keeps what happens in {@code folder/name.log} too, and its last few predecessors. */
-    static void alsoTo(Path folder, String name) {
+    /** Also logs to {@code folder/name.log}, with size-based rotation. */
+    static void addLogFile(Path folder, String name) {
         LoggerContext context = (LoggerContext) LoggerFactory.getILoggerFactory();
-        Level shown = level(verbosity);
+        Level consoleLevel = level(verbosity);
         Appender<ILoggingEvent> console =
                 context.getLogger(Logger.ROOT_LOGGER_NAME).getAppender(QuietLogging.CONSOLE);
         if (console != null) {
-            ThresholdFilter onlyShown = new ThresholdFilter();
-            onlyShown.setLevel(shown.toString());
-            onlyShown.start();
-            console.addFilter(onlyShown);
+            ThresholdFilter threshold = new ThresholdFilter();
+            threshold.setLevel(consoleLevel.toString());
+            threshold.start();
+            console.addFilter(threshold);
         }
-        if (shown.isGreaterOrEqual(Level.INFO)) {
-            context.getLogger(OURS).setLevel(Level.INFO);
+        if (consoleLevel.isGreaterOrEqual(Level.INFO)) {
+            context.getLogger(SAHKAR_LOGGER).setLevel(Level.INFO);
         }
-        context.getLogger(Logger.ROOT_LOGGER_NAME).addAppender(file(context, folder, name));
-        context.getLogger(OURS).info("{} of {} starts", name, VersionCommand.software());
+        context.getLogger(Logger.ROOT_LOGGER_NAME).addAppender(fileAppender(context, folder, name));
+        context.getLogger(SAHKAR_LOGGER).info("{} of {} starts", name, VersionCommand.software());
     }
 
-    private static Appender<ILoggingEvent> file(LoggerContext context, Path folder, String name) {
-        PatternLayoutEncoder lines = new PatternLayoutEncoder();
-        lines.setContext(context);
-        lines.setPattern("%d{yyyy-MM-dd HH:mm:ss.SSS} %-5level [%thread] %logger{0}: %msg%n");
-        lines.start();
+    private static Appender<ILoggingEvent> fileAppender(
+            LoggerContext context, Path folder, String name) {
+        PatternLayoutEncoder encoder = new PatternLayoutEncoder();
+        encoder.setContext(context);
+        encoder.setPattern("%d{yyyy-MM-dd HH:mm:ss.SSS} %-5level [%thread] %logger{0}: %msg%n");
+        encoder.start();
         RollingFileAppender<ILoggingEvent> file = new RollingFileAppender<>();
         file.setContext(context);
         file.setName("file");
         file.setFile(folder.resolve(name + ".log").toString());
-        file.setEncoder(lines);
-        file.addFilter(QuietLogging.seldom(context));
-        FixedWindowRollingPolicy names = new FixedWindowRollingPolicy();
-        names.setContext(context);
-        names.setParent(file);
-        names.setFileNamePattern(folder.resolve(name + ".%i.log").toString());
-        names.setMaxIndex(OLD_FILES);
-        names.start();
-        SizeBasedTriggeringPolicy<ILoggingEvent> size = new SizeBasedTriggeringPolicy<>();
-        size.setContext(context);
-        size.setMaxFileSize(LARGEST_FILE);
-        size.start();
-        file.setRollingPolicy(names);
-        file.setTriggeringPolicy(size);
+        file.setEncoder(encoder);
+        file.addFilter(QuietLogging.newRepeatFilter(context));
+        FixedWindowRollingPolicy rollingPolicy = new FixedWindowRollingPolicy();
+        rollingPolicy.setContext(context);
+        rollingPolicy.setParent(file);
+        rollingPolicy.setFileNamePattern(folder.resolve(name + ".%i.log").toString());
+        rollingPolicy.setMaxIndex(MAX_OLD_FILES);
+        rollingPolicy.start();
+        SizeBasedTriggeringPolicy<ILoggingEvent> trigger = new SizeBasedTriggeringPolicy<>();
+        trigger.setContext(context);
+        trigger.setMaxFileSize(MAX_FILE_SIZE);
+        trigger.start();
+        file.setRollingPolicy(rollingPolicy);
+        file.setTriggeringPolicy(trigger);
         file.start();
         return file;
     }

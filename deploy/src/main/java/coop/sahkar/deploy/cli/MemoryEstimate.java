@@ -16,50 +16,53 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * Says how much memory a model will take in a pool, and how much more workers must lend before it
- * can answer. Told before the model is read, so that nobody waits for hours in vain; the placement
- * reckons exactly.
+ * Estimates how much pool memory a model needs, and how much more workers must lend before it can
+ * be served. Printed before the model is read, so that the user does not wait for hours in vain;
+ * placement does the exact calculation.
  */
 final class MemoryEstimate {
-    /** Positions for a chat or two; more are given where there is room. */
+    /** The KV cache size for one or two chats; placement allocates more if memory allows. */
     private static final int KV_POSITIONS = 2048;
 
     private MemoryEstimate() {}
 
     /**
-     * The same of a model that was opened.
+     * Describes the estimate for an opened model.
      *
-     * @param name under which it will be published; empty: as its file says
-     * @throws CommandFailure if no pool could serve it
+     * @param name the name to publish under; empty for the model's default name
+     * @throws CommandFailure if no pool could serve the model
      */
-    static String sentence(ModelOrigin origin, String name, PoolStatus pool) {
-        String called = name.isEmpty() ? origin.defaultName() : name;
+    static String describe(ModelOrigin origin, String name, PoolStatus pool) {
+        String modelName = name.isEmpty() ? origin.defaultName() : name;
         try {
-            new ManifestBuilder(origin.model(), called, "").check();
-            return sentence(ModelSizes.of(origin.model()), called, pool);
+            new ManifestBuilder(origin.model(), modelName, "").check();
+            return describe(ModelSizes.of(origin.model()), modelName, pool);
         } catch (GgufException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
     /**
-     * @param name under which it will be published: what is there of that name gives way
+     * Describes the estimate.
+     *
+     * @param name the name to publish under; an existing model of that name is replaced, so its
+     *     memory counts as free
      */
-    static String sentence(ModelSizes model, String name, PoolStatus pool) {
+    static String describe(ModelSizes model, String name, PoolStatus pool) {
         List<WorkerStatus> workers =
                 pool.getWorkersList().stream().filter(WorkerStatus::getPresent).toList();
-        int parts = Math.clamp(workers.size(), 1, model.cuts().units());
+        int stages = Math.clamp(workers.size(), 1, model.splitPoints().units());
         long needed =
-                model.memoryBytes(new Span(0, model.cuts().blockCount()), KV_POSITIONS)
-                        + (parts - 1) * model.buffers().bytes(false, KV_POSITIONS);
-        String takes =
+                model.memoryBytes(new Span(0, model.splitPoints().blockCount()), KV_POSITIONS)
+                        + (stages - 1) * model.buffers().bytes(false, KV_POSITIONS);
+        String neededText =
                 "It takes about %s of memory in the pool".formatted(HumanFormat.bytes(needed));
         if (workers.isEmpty()) {
-            return takes + ". No worker is here: it answers once workers lend as much.";
+            return neededText + ". No worker is here: it answers once workers lend as much.";
         }
-        long lent = workers.stream().mapToLong(WorkerListing::lentBytes).sum();
-        long used = Math.max(memoryOfOthers(pool, name), usedByOthers(workers, name));
-        String there =
+        long lent = workers.stream().mapToLong(WorkerListing::contributedBytes).sum();
+        long used = Math.max(memoryOfOtherModels(pool, name), weightsOfOtherModels(workers, name));
+        String lentText =
                 "%s %s%s"
                         .formatted(
                                 workers.size() == 1
@@ -72,50 +75,50 @@ final class MemoryEstimate {
         long missing = needed - Math.max(0, lent - used);
         if (missing > 0) {
             return "%s; %s. It answers once %s more are lent."
-                    .formatted(takes, there, HumanFormat.bytes(missing));
+                    .formatted(neededText, lentText, HumanFormat.bytes(missing));
         }
-        long largest = workers.stream().mapToLong(WorkerListing::lentBytes).max().orElse(0);
-        long part = largestPart(model);
-        return part > largest
+        long largest = workers.stream().mapToLong(WorkerListing::contributedBytes).max().orElse(0);
+        long unitBytes = largestUnitBytes(model);
+        return unitBytes > largest
                 ? "%s; %s. It answers once one worker lends %s, since a part of it takes as much."
-                        .formatted(takes, there, HumanFormat.bytes(part))
-                : "%s; %s.".formatted(takes, there);
+                        .formatted(neededText, lentText, HumanFormat.bytes(unitBytes))
+                : "%s; %s.".formatted(neededText, lentText);
     }
 
-    /** Of the finest cut. */
-    private static long largestPart(ModelSizes model) {
+    /** The memory needed by the largest span that cannot be split further. */
+    private static long largestUnitBytes(ModelSizes model) {
         long largest = 0;
-        for (int unit = 0; unit < model.cuts().units(); unit++) {
-            Span span = model.cuts().span(unit, unit + 1);
+        for (int unit = 0; unit < model.splitPoints().units(); unit++) {
+            Span span = model.splitPoints().span(unit, unit + 1);
             largest = Math.max(largest, model.memoryBytes(span, KV_POSITIONS));
         }
         return largest;
     }
 
     /** Includes KV caches and buffers, which outweigh the weights of a small model. */
-    private static long memoryOfOthers(PoolStatus pool, String name) {
+    private static long memoryOfOtherModels(PoolStatus pool, String name) {
         return pool.getModelsList().stream()
                 .filter(model -> !model.getModelId().startsWith(name + "@"))
                 .mapToLong(ModelCoverage::getMemoryBytes)
                 .sum();
     }
 
-    /** The weights of each shard, without replicas: all that older coordinators report. */
-    private static long usedByOthers(List<WorkerStatus> workers, String name) {
-        Map<String, Long> parts = new TreeMap<>();
+    /** Sums shard weights without replicas, which is all that older coordinators report. */
+    private static long weightsOfOtherModels(List<WorkerStatus> workers, String name) {
+        Map<String, Long> bytesByShard = new TreeMap<>();
         for (WorkerStatus worker : workers) {
             for (ShardReport shard : worker.getShardsList()) {
                 if (!shard.getModelId().startsWith(name + "@")) {
-                    String part =
+                    String shardKey =
                             "%s %d %d"
                                     .formatted(
                                             shard.getModelId(),
                                             shard.getSpan().getFirst(),
                                             shard.getSpan().getEnd());
-                    parts.merge(part, shard.getBytesTotal(), Math::max);
+                    bytesByShard.merge(shardKey, shard.getBytesTotal(), Math::max);
                 }
             }
         }
-        return parts.values().stream().mapToLong(Long::longValue).sum();
+        return bytesByShard.values().stream().mapToLong(Long::longValue).sum();
     }
 }

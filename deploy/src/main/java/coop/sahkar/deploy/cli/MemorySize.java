@@ -11,12 +11,14 @@ import picocli.CommandLine.TypeConversionException;
  * @param bytes positive
  */
 record MemorySize(long bytes) {
-    private static final long MOST_BYTES = 1L << 50;
+    private static final long MAX_BYTES = 1L << 50;
 
-    /** Nobody lends so few bytes: who writes 8 means gigabytes. */
-    private static final String FORGOTTEN_UNIT = "[\\d.,]{1,5}";
+    /**
+     * A small number without a unit is a mistake: a user who writes 8 means gigabytes, not bytes.
+     */
+    private static final String MISSING_UNIT = "[\\d.,]{1,5}";
 
-    /** Bytes that may also be {@code 0}. */
+    /** Converts a size to bytes, and also accepts {@code 0}. */
     static final class ZeroAllowedConverter implements ITypeConverter<Long> {
         @Override
         public Long convert(String text) {
@@ -24,11 +26,11 @@ record MemorySize(long bytes) {
         }
     }
 
-    /** Reads {@code 8G}, {@code 512M}, {@code 1.5GiB}, {@code 1,5 GB} or plain bytes. */
+    /** Parses {@code 8G}, {@code 512M}, {@code 1.5GiB}, {@code 1,5 GB} or plain bytes. */
     static final class Converter implements ITypeConverter<MemorySize> {
         @Override
         public MemorySize convert(String text) {
-            OptionalLong bytes = SettingParser.bytes(text);
+            OptionalLong bytes = SettingParser.parseBytes(text);
             if (bytes.isEmpty()) {
                 throw new TypeConversionException(
                         "'" + text + "' is not an amount of memory such as 8G or 512M");
@@ -38,11 +40,11 @@ record MemorySize(long bytes) {
                         "'" + text + "' is nothing; name an amount such as 8G");
             }
             String number = text.strip();
-            if (number.matches(FORGOTTEN_UNIT)) {
+            if (number.matches(MISSING_UNIT)) {
                 throw new TypeConversionException(
                         "'%s' has no unit; write %sG or %sM".formatted(text, number, number));
             }
-            if (bytes.getAsLong() > MOST_BYTES) {
+            if (bytes.getAsLong() > MAX_BYTES) {
                 throw new TypeConversionException(
                         "'" + text + "' is not from a byte to a million gigabytes");
             }

@@ -6,45 +6,50 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Says what is so for long when it begins, and then the more seldom the longer it lasts: after ten
- * minutes, after twenty, forty and so on, at least once a day. What nobody said for ten minutes
- * begins anew.
+ * Throttles a repeating message with exponential backoff: it passes the first time, then after 10,
+ * 20, 40 minutes and so on, at least once a day. A message that has not occurred for ten minutes
+ * starts over.
  */
 final class MessageThrottle {
-    private static final long FIRST_MILLIS = Duration.ofMinutes(10).toMillis();
-    private static final long MOST_MILLIS = Duration.ofDays(1).toMillis();
-    private static final int REMEMBERED = 100;
+    private static final long INITIAL_INTERVAL_MILLIS = Duration.ofMinutes(10).toMillis();
+    private static final long MAX_INTERVAL_MILLIS = Duration.ofDays(1).toMillis();
+    private static final int MAX_ENTRIES = 100;
 
-    /** When it began, when it was let through last, and when it was to be said last. */
-    private record Occurrence(long sinceMillis, long toldMillis, long lastMillis) {}
+    /** When a message first occurred, was last let through, and last occurred. */
+    private record Occurrence(long firstSeenMillis, long lastReportedMillis, long lastSeenMillis) {}
 
-    private final Map<String, Occurrence> all = new LinkedHashMap<>();
+    private final Map<String, Occurrence> occurrences = new LinkedHashMap<>();
 
     /**
-     * Somebody would say it now.
+     * Records an occurrence and decides whether to report it.
      *
-     * @param nowMillis of any clock that only goes forward
-     * @return how long it has been so, zero at first; empty if it was said a short while ago
+     * @param nowMillis the time from any monotonic clock
+     * @return how long the condition has lasted (zero the first time); empty if the message is
+     *     suppressed
      */
-    synchronized Optional<Duration> say(String sentence, long nowMillis) {
-        Occurrence before = all.remove(sentence);
-        if (before == null || nowMillis - before.lastMillis >= FIRST_MILLIS) {
-            keep(sentence, new Occurrence(nowMillis, nowMillis, nowMillis));
+    synchronized Optional<Duration> tryReport(String message, long nowMillis) {
+        Occurrence previous = occurrences.remove(message);
+        if (previous == null || nowMillis - previous.lastSeenMillis >= INITIAL_INTERVAL_MILLIS) {
+            remember(message, new Occurrence(nowMillis, nowMillis, nowMillis));
             return Optional.of(Duration.ZERO);
         }
-        long pause = Math.clamp(before.toldMillis - before.sinceMillis, FIRST_MILLIS, MOST_MILLIS);
-        boolean due = nowMillis - before.toldMillis >= pause;
-        long told = due ? nowMillis : before.toldMillis;
-        keep(sentence, new Occurrence(before.sinceMillis, told, nowMillis));
+        long interval =
+                Math.clamp(
+                        previous.lastReportedMillis - previous.firstSeenMillis,
+                        INITIAL_INTERVAL_MILLIS,
+                        MAX_INTERVAL_MILLIS);
+        boolean due = nowMillis - previous.lastReportedMillis >= interval;
+        long reportedMillis = due ? nowMillis : previous.lastReportedMillis;
+        remember(message, new Occurrence(previous.firstSeenMillis, reportedMillis, nowMillis));
         return due
-                ? Optional.of(Duration.ofMillis(nowMillis - before.sinceMillis))
+                ? Optional.of(Duration.ofMillis(nowMillis - previous.firstSeenMillis))
                 : Optional.empty();
     }
 
-    private void keep(String sentence, Occurrence said) {
-        all.put(sentence, said);
-        if (all.size() > REMEMBERED) {
-            all.remove(all.keySet().iterator().next());
+    private void remember(String message, Occurrence occurrence) {
+        occurrences.put(message, occurrence);
+        if (occurrences.size() > MAX_ENTRIES) {
+            occurrences.remove(occurrences.keySet().iterator().next());
         }
     }
 }

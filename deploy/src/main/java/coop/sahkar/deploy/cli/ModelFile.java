@@ -4,17 +4,17 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 
-/** A model that somebody names to a command which takes files only. */
+/** Validates the model argument of commands that accept only local files. */
 final class ModelFile {
     private ModelFile() {}
 
-    /** Refuses one that cannot be read; null, none was named. */
-    static void check(@Nullable Path named) {
-        if (named != null && !Files.isReadable(named)) {
+    /** Rejects an unreadable file; null means that none was given. */
+    static void requireReadable(@Nullable Path file) {
+        if (file != null && !Files.isReadable(file)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "%s is no file that can be read; name a GGUF file on this machine."
-                            .formatted(named));
+                            .formatted(file));
         }
     }
 }

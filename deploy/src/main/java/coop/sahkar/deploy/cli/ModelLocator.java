@@ -29,39 +29,41 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Opens the model that a person named: a file, or one at a hub. */
+/** Opens the model that a user named: a local file or folder, an Ollama model, or a hub model. */
 final class ModelLocator {
-    private static final Duration CONNECT_TIME = Duration.ofSeconds(20);
-    private static final int MOST_NAMED = 20;
+    private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(20);
+    private static final int MAX_LISTED_FILES = 20;
 
-    /** Models in other forms than GGUF. */
-    private static final Pattern OTHER_MODEL = Pattern.compile("[^.].*\\.(safetensors|bin|pth?)");
+    /** Model files in formats other than GGUF. */
+    private static final Pattern NON_GGUF_MODEL =
+            Pattern.compile("[^.].*\\.(safetensors|bin|pth?)");
 
-    /** {@code qwen3:8b} and the like, which other programs take. */
-    private static final Pattern BARE =
+    /** Names such as {@code qwen3:8b}, as other programs use them. */
+    private static final Pattern BARE_NAME =
             Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]*(:[A-Za-z0-9._-]+)?");
 
     private ModelLocator() {}
 
     /**
-     * Finds it and says what it is.
+     * Opens the model and prints a description of it.
      *
-     * @param named a path, {@code hf.co/USER/REPO:Q4_K_M}, or the like
-     * @param note hears the sentences
-     * @throws CommandFailure if there is none
+     * @param reference a path, or a name such as {@code hf.co/USER/REPO:Q4_K_M}
+     * @param note receives the description
+     * @throws CommandFailure if there is no such model
      */
-    static ModelOrigin open(String named, Map<String, String> environment, Consumer<String> note)
+    static ModelOrigin open(
+            String reference, Map<String, String> environment, Consumer<String> note)
             throws InterruptedException {
-        return open(named, file(named, environment), environment, note);
+        return open(reference, findLocalFile(reference, environment), environment, note);
     }
 
     /**
-     * The same, where not every file may be meant.
+     * Opens the model when the caller restricts which local files are allowed.
      *
-     * @param file that is meant; empty if it is none
+     * @param file the local file that the reference names; empty if it names none
      */
     static ModelOrigin open(
-            String named,
+            String reference,
             Optional<Path> file,
             Map<String, String> environment,
             Consumer<String> note)
@@ -82,11 +84,11 @@ final class ModelLocator {
                 return local;
             }
             HubEndpoint hub = HubEndpoint.of(environment);
-            Optional<HubName> name = HubName.of(named, String.valueOf(hub.address().getHost()));
-            if (name.isEmpty() || meansFile(named)) {
-                throw new CommandFailure(ExitCode.USAGE, nothing(named, environment));
+            Optional<HubName> name = HubName.of(reference, String.valueOf(hub.address().getHost()));
+            if (name.isEmpty() || looksLikeFile(reference)) {
+                throw new CommandFailure(ExitCode.USAGE, notFoundMessage(reference, environment));
             }
-            return atHub(name.get(), environment, note);
+            return openFromHub(name.get(), environment, note);
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ".", e);
         } catch (IOException | StoreException e) {
@@ -94,44 +96,46 @@ final class ModelLocator {
         }
     }
 
-    private static Optional<Path> file(String named, Map<String, String> environment) {
+    private static Optional<Path> findLocalFile(String reference, Map<String, String> environment) {
         try {
-            Path path = Path.of(named);
+            Path path = Path.of(reference);
             if (Files.isDirectory(path)) {
-                return Optional.of(modelIn(path));
+                return Optional.of(onlyModelIn(path));
             }
             return Files.isReadable(path)
                     ? Optional.of(path)
-                    : OllamaStore.find(named, environment);
+                    : OllamaStore.find(reference, environment);
         } catch (InvalidPathException e) {
             return Optional.empty();
         } catch (IOException e) {
             throw new CommandFailure(
-                    ExitCode.FAILED, "The folder %s cannot be read: %s.".formatted(named, e), e);
+                    ExitCode.FAILED,
+                    "The folder %s cannot be read: %s.".formatted(reference, e),
+                    e);
         }
     }
 
-    /** The only model in a folder or its subfolders. */
-    private static Path modelIn(Path folder) throws IOException {
+    private static Path onlyModelIn(Path folder) throws IOException {
         ModelFolder found = ModelFolder.scan(folder);
         if (found.models().size() == 1) {
             return found.models().getFirst();
         }
         if (!found.models().isEmpty()) {
-            throw usage(folder, "several models; name one of its files", found.models());
+            throw folderError(folder, "several models; name one of its files", found.models());
         }
         if (!found.unfinished().isEmpty()) {
-            throw usage(folder, "no complete model; finish the download", found.unfinished());
+            throw folderError(folder, "no complete model; finish the download", found.unfinished());
         }
         if (!found.sidecars().isEmpty()) {
-            throw usage(
+            throw folderError(
                     folder,
                     "only draft models, projectors or importance matrices; download the model that they belong to",
                     found.sidecars());
         }
-        return files(folder).stream()
-                .filter(file -> OTHER_MODEL.matcher(String.valueOf(file.getFileName())).matches())
-                .findFirst() // what is wrong with it is said when it is opened
+        return listFiles(folder).stream()
+                .filter(file ->
+                        NON_GGUF_MODEL.matcher(String.valueOf(file.getFileName())).matches())
+                .findFirst() // Opening it reports the unsupported format.
                 .orElseThrow(() ->
                         new CommandFailure(
                                 ExitCode.USAGE,
@@ -139,89 +143,96 @@ final class ModelLocator {
                                         .formatted(folder)));
     }
 
-    private static CommandFailure usage(Path folder, String contents, List<Path> files) {
+    private static CommandFailure folderError(Path folder, String contents, List<Path> files) {
         Path base = folder.toAbsolutePath().normalize();
         String names =
                 files.stream()
-                        .limit(MOST_NAMED)
+                        .limit(MAX_LISTED_FILES)
                         .map(file -> base.relativize(file.toAbsolutePath().normalize()).toString())
                         .collect(Collectors.joining(", "));
         String more =
-                files.size() > MOST_NAMED
-                        ? " and %d more".formatted(files.size() - MOST_NAMED)
+                files.size() > MAX_LISTED_FILES
+                        ? " and %d more".formatted(files.size() - MAX_LISTED_FILES)
                         : "";
         return new CommandFailure(
                 ExitCode.USAGE,
                 "%s is a folder with %s: %s%s.".formatted(folder, contents, names, more));
     }
 
-    private static List<Path> files(Path folder) throws IOException {
+    private static List<Path> listFiles(Path folder) throws IOException {
         try (Stream<Path> files = Files.list(folder)) {
             return files.sorted().toList();
         }
     }
 
-    /** What a person did who named neither a file nor a model of a hub. */
-    private static String nothing(String named, Map<String, String> environment)
+    /** Builds the error message for a reference that is neither a file nor a hub model. */
+    private static String notFoundMessage(String reference, Map<String, String> environment)
             throws InterruptedException {
-        if (named.matches("(?i)https?://.*")) {
+        if (reference.matches("(?i)https?://.*")) {
             return "%s is no address of a hub's model; fetch the file and publish that, with --url and its address if workers can fetch it from there."
-                    .formatted(named);
+                    .formatted(reference);
         }
-        Optional<String> beside = beside(named);
-        if (beside.isPresent()) {
-            return "There is no file %s; did you mean %s?".formatted(named, beside.get());
+        Optional<String> similarFile = similarFile(reference);
+        if (similarFile.isPresent()) {
+            return "There is no file %s; did you mean %s?".formatted(reference, similarFile.get());
         }
         String similar = "";
-        if (BARE.matcher(named).matches() && !named.toLowerCase(Locale.ROOT).endsWith(".gguf")) {
-            try (WebClient web = WebClient.of(environment, CONNECT_TIME)) {
+        if (BARE_NAME.matcher(reference).matches()
+                && !reference.toLowerCase(Locale.ROOT).endsWith(".gguf")) {
+            try (WebClient web = WebClient.of(environment, CONNECT_TIMEOUT)) {
                 similar =
-                        new HubClient(web).similar(named.replace(":latest", "").replace(':', '-'));
+                        new HubClient(web)
+                                .findSimilar(reference.replace(":latest", "").replace(':', '-'));
             }
         }
         return similar.isEmpty()
                 ? "%s is no file that can be read; name one that is there, or a hub's model as hf.co/USER/REPO:Q4_K_M."
-                        .formatted(named)
-                : "%s is no file that can be read; of a hub, take %s.".formatted(named, similar);
+                        .formatted(reference)
+                : "%s is no file that can be read; of a hub, take %s."
+                        .formatted(reference, similar);
     }
 
-    /** A model's file in the same folder whose name differs by a slip, or in its capitals. */
-    private static Optional<String> beside(String named) {
-        Map<String, String> there = new TreeMap<>();
+    /** Finds a GGUF file in the same folder whose name differs only by a typo or in case. */
+    private static Optional<String> similarFile(String reference) {
+        Map<String, String> byLowerCaseName = new TreeMap<>();
         try {
-            Path meant = Path.of(named).toAbsolutePath();
-            for (Path file : files(meant.resolveSibling(""))) {
+            Path path = Path.of(reference).toAbsolutePath();
+            for (Path file : listFiles(path.resolveSibling(""))) {
                 String name = String.valueOf(file.getFileName());
-                String small = name.toLowerCase(Locale.ROOT);
+                String lowerCase = name.toLowerCase(Locale.ROOT);
                 if (GgufFileName.isGguf(name)) {
-                    there.put(small, name);
+                    byLowerCaseName.put(lowerCase, name);
                 }
             }
-            return UsageErrors.nearest(String.valueOf(meant.getFileName()), there.keySet().stream())
-                    .map(there::get)
-                    .map(name -> Path.of(named).resolveSibling(name).toString());
+            return UsageErrors.nearest(
+                            String.valueOf(path.getFileName()), byLowerCaseName.keySet().stream())
+                    .map(byLowerCaseName::get)
+                    .map(name -> Path.of(reference).resolveSibling(name).toString());
         } catch (IOException | InvalidPathException e) {
             return Optional.empty();
         }
     }
 
-    /** {@code models/tiny.gguf} reads like a repository, and is a file that is not there. */
-    private static boolean meansFile(String named) {
-        return named.toLowerCase(Locale.ROOT).endsWith(".gguf")
-                && named.indexOf(':') < 0
-                && named.split("/", -1).length <= 2;
+    /**
+     * True for a name such as {@code models/tiny.gguf}, which parses as a repository but means a
+     * missing file.
+     */
+    private static boolean looksLikeFile(String reference) {
+        return reference.toLowerCase(Locale.ROOT).endsWith(".gguf")
+                && reference.indexOf(':') < 0
+                && reference.split("/", -1).length <= 2;
     }
 
-    @SuppressWarnings("MustBeClosedChecker") // the model closes it, or it is closed below
-    private static ModelOrigin atHub(
+    @SuppressWarnings("MustBeClosedChecker") // Closed by the model, or in the finally block.
+    private static ModelOrigin openFromHub(
             HubName name, Map<String, String> environment, Consumer<String> note)
             throws IOException, StoreException, InterruptedException {
-        WebClient web = WebClient.of(environment, CONNECT_TIME);
-        boolean kept = false;
+        WebClient web = WebClient.of(environment, CONNECT_TIMEOUT);
+        boolean ownedByModel = false;
         try {
             HubModel found = new HubClient(web).find(name);
             if (found.restricted() && web.hub().token().isEmpty()) {
-                throw new StoreException(new HubClient(web).restricted(found.repository()));
+                throw new StoreException(new HubClient(web).gatedMessage(found.repository()));
             }
             int files = found.files().size();
             note.accept(
@@ -233,17 +244,17 @@ final class ModelLocator {
                                     HumanFormat.bytes(found.bytes()),
                                     found.licence().isEmpty() ? "not said" : found.licence()));
             RemoteModel model = RemoteModel.open(found, web);
-            kept = true;
-            note.accept(described(model.model()));
+            ownedByModel = true;
+            note.accept(describe(model.model()));
             return model;
         } finally {
-            if (!kept) {
+            if (!ownedByModel) {
                 web.close();
             }
         }
     }
 
-    private static String described(GgufModel model) {
+    private static String describe(GgufModel model) {
         return "Architecture %s. All of it is read through here once, for its digests; nothing is kept."
                 .formatted(architecture(model));
     }

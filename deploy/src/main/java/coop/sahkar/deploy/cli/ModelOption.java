@@ -2,7 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import picocli.CommandLine.Option;
 
-/** Which model is meant. */
+/** The {@code --model} option. */
 final class ModelOption {
     @Option(
             names = {"-m", "--model"},
@@ -14,7 +14,7 @@ final class ModelOption {
             })
     private String name = "";
 
-    /** As it was given; empty for the pool's only one. */
+    /** The name as given; empty for the pool's only model. */
     String name() {
         return name;
     }

@@ -9,19 +9,19 @@ import coop.sahkar.proto.v1.SpanMessage;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** Waits for the blocks of a model to be served, and shows how many are. */
+/** Waits until all layers of a model are served, and shows a progress bar. */
 final class ModelReadiness {
     private static final int POLL_MILLIS = 250;
 
     private ModelReadiness() {}
 
     /**
-     * Waits until workers serve every block. Keeps waiting while no coordinator answers, and prints
-     * what it waits for.
+     * Waits until workers serve every layer. Keeps waiting while no coordinator responds, and
+     * prints what it waits for.
      *
      * @throws CommandFailure if the model is withdrawn meanwhile
      */
-    static void untilServed(
+    static void awaitServed(
             List<CoordinatorAddress> coordinators, Transport transport, String modelId)
             throws InterruptedException {
         try (Progress bar = Progress.of("Blocks served by workers", 1)) {
@@ -32,8 +32,8 @@ final class ModelReadiness {
                 try {
                     ModelCoverage model =
                             coverage(PoolCalls.status(coordinators, transport), modelId);
-                    int missing = missing(model);
-                    bar.at(model.getBlockCount() - missing, model.getBlockCount());
+                    int missing = missingLayers(model);
+                    bar.update(model.getBlockCount() - missing, model.getBlockCount());
                     if (missing == 0) {
                         return;
                     }
@@ -45,7 +45,7 @@ final class ModelReadiness {
                     reason = String.valueOf(failure.getMessage());
                 }
                 long elapsedMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start);
-                report.line(reason, elapsedMillis).ifPresent(bar::remark);
+                report.line(reason, elapsedMillis).ifPresent(bar::printLine);
                 TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
             }
         }
@@ -61,7 +61,7 @@ final class ModelReadiness {
                                 modelId + " was withdrawn from the pool."));
     }
 
-    private static int missing(ModelCoverage model) {
+    private static int missingLayers(ModelCoverage model) {
         return model.getMissingList().stream().mapToInt(ModelReadiness::length).sum();
     }
 

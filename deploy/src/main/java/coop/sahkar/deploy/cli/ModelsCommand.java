@@ -28,7 +28,7 @@ import picocli.CommandLine.Parameters;
             "",
             "A draft model is a small published model with the same tokens as a large one, mostly of the same family. It runs beside the large one's first blocks, where the worker has memory left, and guesses what the large one will say: then one trip through the workers brings several tokens. The large one checks every guess, so answers stay its own.",
             "",
-            OperatorOptions.BY_WHAT_RIGHT,
+            OperatorOptions.AUTH_HELP,
             "To look, no key is needed.",
             ""
         },
@@ -45,7 +45,6 @@ import picocli.CommandLine.Parameters;
             "  sahkar models draft large-model --none        nobody does any more"
         })
 final class ModelsCommand extends Subcommand {
-    /** What to do with them. */
     enum Action {
         LIST,
         WITHDRAW,
@@ -77,7 +76,7 @@ final class ModelsCommand extends Subcommand {
             arity = "0..1",
             defaultValue = "",
             description = "draft: the small model that guesses for it, by name or id.")
-    private String small = "";
+    private String draftModel = "";
 
     @Option(names = "--none", description = "draft: no model guesses for it any more.")
     private boolean none;
@@ -88,21 +87,21 @@ final class ModelsCommand extends Subcommand {
             converter = TimeSpan.Converter.class,
             description =
                     "withdraw: how long from now, such as 12h or 30d. Default: the notice that the policy promises.")
-    private @Nullable TimeSpan in;
+    private @Nullable TimeSpan delay;
 
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Override
     public Integer call() {
-        if (action != Action.DRAFT && (none || !small.isEmpty())) {
+        if (action != Action.DRAFT && (none || !draftModel.isEmpty())) {
             throw new CommandFailure(
                     ExitCode.USAGE, "Only draft takes a second model, or --none; see --help.");
         }
         return switch (action) {
             case LIST -> list();
-            case WITHDRAW -> notice(false);
-            case KEEP -> notice(true);
-            case DRAFT -> draft();
+            case WITHDRAW -> updateWithdrawal(false);
+            case KEEP -> updateWithdrawal(true);
+            case DRAFT -> setDraftModel();
         };
     }
 
@@ -113,45 +112,45 @@ final class ModelsCommand extends Subcommand {
         }
     }
 
-    private int draft() {
+    private int setDraftModel() {
         requireModel();
-        if (none != small.isEmpty()) {
+        if (none != draftModel.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Name the small model that guesses for %s, or say --none.".formatted(model));
         }
         SetDraftModelRequest request =
-                SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(small).build();
-        SetDraftModelReply set = operator.ask(stub -> stub.setDraftModel(request));
-        String guessing = set.getDraftModelId();
-        form.print(
+                SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(draftModel).build();
+        SetDraftModelReply reply = operator.call(stub -> stub.setDraftModel(request));
+        String draftModelId = reply.getDraftModelId();
+        output.print(
                 out(),
-                () -> Json.object("id", set.getModelId(), "draft_model", guessing),
+                () -> Json.object("id", reply.getModelId(), "draft_model", draftModelId),
                 () ->
                         none
-                                ? "No model guesses for %s any more.".formatted(set.getModelId())
+                                ? "No model guesses for %s any more.".formatted(reply.getModelId())
                                 : "%s guesses for %s, where a worker has room for both; 'sahkar status' shows where."
-                                        .formatted(guessing, set.getModelId()));
+                                        .formatted(draftModelId, reply.getModelId()));
         return ExitCode.OK;
     }
 
-    private int notice(boolean stays) {
+    private int updateWithdrawal(boolean cancel) {
         requireModel();
         GiveNoticeRequest.Builder request =
-                GiveNoticeRequest.newBuilder().setModel(model).setStays(stays);
-        if (in != null) {
-            request.setInMillis(in.millis());
+                GiveNoticeRequest.newBuilder().setModel(model).setStays(cancel);
+        if (delay != null) {
+            request.setInMillis(delay.millis());
         }
-        GiveNoticeReply notice = operator.ask(stub -> stub.giveNotice(request.build()));
-        String gone = stays ? "" : HumanFormat.moment(notice.getGoneAtMillis());
-        form.print(
+        GiveNoticeReply notice = operator.call(stub -> stub.giveNotice(request.build()));
+        String withdrawnAt = cancel ? "" : HumanFormat.timestamp(notice.getGoneAtMillis());
+        output.print(
                 out(),
-                () -> Json.object("id", notice.getModelId(), "withdrawn_at", gone),
+                () -> Json.object("id", notice.getModelId(), "withdrawn_at", withdrawnAt),
                 () ->
-                        stays
+                        cancel
                                 ? notice.getModelId() + " stays."
                                 : "%s takes no new requests from %s on."
-                                        .formatted(notice.getModelId(), gone));
+                                        .formatted(notice.getModelId(), withdrawnAt));
         return ExitCode.OK;
     }
 
@@ -160,7 +159,7 @@ final class ModelsCommand extends Subcommand {
         try (InferenceClient client = operator.client()) {
             models = client.models();
         }
-        form.print(
+        output.print(
                 out(),
                 () -> models.stream().map(ModelsCommand::fields).toList(),
                 () ->
@@ -172,7 +171,7 @@ final class ModelsCommand extends Subcommand {
 
     private static String table(List<ModelInfo> models) {
         Table table = new Table("MODEL", "KIND", "TYPE", "SIZE", "BLOCKS", "CONTEXT", "STATE");
-        StringBuilder why = new StringBuilder();
+        StringBuilder explanations = new StringBuilder();
         for (ModelInfo model : models) {
             table.row(
                     model.name(),
@@ -183,21 +182,27 @@ final class ModelsCommand extends Subcommand {
                     model.contextLength(),
                     state(model));
             if (!model.ready() && !model.explanation().isEmpty()) {
-                why.append(model.name()).append(": ").append(model.explanation()).append('\n');
+                explanations
+                        .append(model.name())
+                        .append(": ")
+                        .append(model.explanation())
+                        .append('\n');
             }
         }
-        return table + (why.isEmpty() ? "" : "\n" + why);
+        return table + (explanations.isEmpty() ? "" : "\n" + explanations);
     }
 
     private static String state(ModelInfo model) {
-        String now =
+        String readiness =
                 model.ready() ? "ready" : "lacks blocks " + HumanFormat.blocks(model.missing());
-        return now
-                + model.draftModel().map(id -> ", draft model " + StatusReport.name(id)).orElse("")
+        return readiness
+                + model.draftModel()
+                        .map(id -> ", draft model " + StatusReport.modelName(id))
+                        .orElse("")
                 + model.withdrawnAt()
-                        .map(then ->
+                        .map(time ->
                                 ", withdrawn from "
-                                        + HumanFormat.moment(then.toEpochMilli())
+                                        + HumanFormat.timestamp(time.toEpochMilli())
                                         + " on")
                         .orElse("");
     }

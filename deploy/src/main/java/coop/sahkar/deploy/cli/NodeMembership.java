@@ -10,57 +10,59 @@ import java.time.ZoneId;
 import java.util.List;
 import java.util.Optional;
 
-/** The certificate in a node's data folder, as commands see it. */
+/**
+ * The certificate in a node's data folder, if any, with errors converted to {@link CommandFailure}.
+ */
 record NodeMembership(NodeFolder folder, Optional<Credentials> credentials) {
     /**
-     * Reads it.
+     * Loads the certificate.
      *
-     * @throws CommandFailure in a sentence, if it is there and cannot be read
+     * @throws CommandFailure if it exists but cannot be read
      */
-    static NodeMembership in(Path data) {
+    static NodeMembership load(Path data) {
         NodeFolder folder = NodeFolder.in(data);
         try {
             return new NodeMembership(folder, folder.credentials());
         } catch (IdentityException e) {
-            throw failure(e);
+            throw toCommandFailure(e);
         }
     }
 
     /** Whether the node has joined a co-operative. */
-    boolean present() {
+    boolean hasCertificate() {
         return credentials.isPresent();
     }
 
-    /** Where coordinators were reached when it joined. */
+    /** The coordinator addresses saved when the node joined. */
     List<String> coordinators() {
         try {
             return folder.coordinators();
         } catch (IdentityException e) {
-            throw failure(e);
+            throw toCommandFailure(e);
         }
     }
 
-    /** The certificate of its co-operative, which is for everyone. */
-    Path publicCertificate() {
+    /** The path of the co-operative's public CA certificate. */
+    Path caCertificate() {
         return folder.publicCertificate();
     }
 
-    /** How the node speaks with others. */
+    /** TLS with the node's certificate, or plaintext if it has none. */
     Transport transport() {
         return credentials
-                .map(own -> Transport.of(new NodeTls(own, System::currentTimeMillis)))
+                .map(node -> Transport.of(new NodeTls(node, System::currentTimeMillis)))
                 .orElse(Transport.OPEN);
     }
 
-    /** One line about it. */
-    String described() {
+    /** A one-line description of the node's encryption. */
+    String describe() {
         return credentials
-                .map(own ->
+                .map(node ->
                         "TLS, as %s of %s; certificate until %s, renewed by itself"
                                 .formatted(
-                                        own.name(),
-                                        own.name().coop(),
-                                        own.certificate()
+                                        node.name(),
+                                        node.name().coop(),
+                                        node.certificate()
                                                 .getNotAfter()
                                                 .toInstant()
                                                 .atZone(ZoneId.systemDefault())
@@ -68,11 +70,11 @@ record NodeMembership(NodeFolder folder, Optional<Credentials> credentials) {
                 .orElse("none");
     }
 
-    static CommandFailure failure(IdentityException e) {
-        String sentence = String.valueOf(e.getMessage());
+    static CommandFailure toCommandFailure(IdentityException e) {
+        String message = String.valueOf(e.getMessage());
         return new CommandFailure(
                 ExitCode.FAILED,
-                Character.toUpperCase(sentence.charAt(0)) + sentence.substring(1) + ".",
+                Character.toUpperCase(message.charAt(0)) + message.substring(1) + ".",
                 e);
     }
 }

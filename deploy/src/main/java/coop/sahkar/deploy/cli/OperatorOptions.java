@@ -18,68 +18,73 @@ import java.util.Optional;
 import java.util.function.Function;
 import picocli.CommandLine.Mixin;
 
-/** Which pool's accounts, and by what right. */
+/** Options that select a pool and an API key, and calls to its accounts service. */
 final class OperatorOptions {
-    /** What every command with these options says of it in its help. */
-    static final String BY_WHAT_RIGHT =
+    /** The paragraph on authentication in the help of every command with these options. */
+    static final String AUTH_HELP =
             "On the coordinator's own machine nothing is needed: it leaves an operator's key in its data folder, for its own user to read. From elsewhere, and for other users, show an operator's key: SAHKAR_API_KEY.";
 
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
     @Mixin private ApiKeyOption key = new ApiKeyOption();
 
-    /** A client of the same pool, with the same key. */
+    /** Creates an inference client for the same pool and key. */
     InferenceClient client() {
-        return pool.client(key.text());
+        return pool.client(key.value());
     }
 
-    /** The pool as the first coordinator that answers sees it. */
+    /** Fetches the pool status from the first available coordinator. */
     PoolStatus status() {
         return PoolCalls.status(pool.addresses(), pool.operatorTransport());
     }
 
-    /** Asks the first coordinator that answers. */
-    <T> T ask(Function<AccountsBlockingStub, T> question) {
-        return askUntil(question, _ -> true);
+    /** Makes the call on the first available coordinator. */
+    <T> T call(Function<AccountsBlockingStub, T> rpc) {
+        return callUntil(rpc, _ -> true);
     }
 
-    /** Asks one coordinator after the other until one knows; what the last one said otherwise. */
-    <T> T askUntil(Function<AccountsBlockingStub, T> question, Function<T, Boolean> knows) {
-        Optional<T> answer = Optional.empty();
-        StatusRuntimeException away = null;
+    /**
+     * Calls the coordinators in order until a reply is accepted; otherwise returns the last reply.
+     */
+    <T> T callUntil(Function<AccountsBlockingStub, T> rpc, Function<T, Boolean> accept) {
+        Optional<T> reply = Optional.empty();
+        StatusRuntimeException unavailable = null;
         Transport transport = pool.operatorTransport();
         for (CoordinatorAddress address : pool.addresses()) {
             ManagedChannel channel = transport.to(address.toString(), PeerRule.COORDINATOR).build();
             try {
-                answer = Optional.of(question.apply(OperatorStubs.over(channel, keyFor(address))));
-                if (knows.apply(answer.get())) {
+                reply = Optional.of(rpc.apply(OperatorStubs.accounts(channel, keyFor(address))));
+                if (accept.apply(reply.get())) {
                     break;
                 }
             } catch (StatusRuntimeException e) {
-                if (!ConnectionDiagnosis.by(e)) {
+                if (!ConnectionDiagnosis.isUnavailable(e)) {
                     throw e;
                 }
-                away = e;
+                unavailable = e;
             } finally {
                 channel.shutdownNow();
             }
         }
-        if (answer.isEmpty()) {
-            throw ConnectionDiagnosis.failure(pool.addresses(), transport, away);
+        if (reply.isEmpty()) {
+            throw ConnectionDiagnosis.failure(pool.addresses(), transport, unavailable);
         }
-        return answer.get();
+        return reply.get();
     }
 
-    /** What was given; else what this machine's coordinator left, which goes nowhere else. */
+    /**
+     * The explicit key, or else the local coordinator's operator key, which is never sent to
+     * another machine.
+     */
     private String keyFor(CoordinatorAddress address) {
-        if (!key.text().isEmpty() || !ours(address.host())) {
-            return key.text();
+        if (!key.value().isEmpty() || !isLocalHost(address.host())) {
+            return key.value();
         }
         Path data = pool.data();
         Path base = data == null ? XdgFolders.data(System.getenv()) : data;
         return HostKey.read(base.resolve("coordinator")).orElse("");
     }
 
-    private static boolean ours(String host) {
+    private static boolean isLocalHost(String host) {
         try {
             InetAddress address = InetAddress.getByName(host);
             return address.isLoopbackAddress()

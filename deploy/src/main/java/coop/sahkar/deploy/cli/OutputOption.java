@@ -4,20 +4,20 @@ import java.io.PrintWriter;
 import java.util.function.Supplier;
 import picocli.CommandLine.Option;
 
-/** In which form a command prints what it found or did. */
+/** The {@code --json} option, which selects JSON or human-readable output. */
 final class OutputOption {
     @Option(names = "--json", description = "Print JSON for programs.")
     private boolean json;
 
     /**
-     * Prints it in the form that was asked for.
+     * Prints a result in the selected format.
      *
-     * @param fields maps, lists, strings and numbers, whose names stay as they are once released
-     * @param text for people; its last line may end or not
+     * @param fields maps, lists, strings and numbers; field names must not change once released
+     * @param text the human-readable form, with or without a final newline
      */
     void print(PrintWriter out, Supplier<?> fields, Supplier<?> text) {
-        String said = json ? Json.write(fields.get()) : text.get().toString();
-        out.print(said.endsWith("\n") ? said : said + System.lineSeparator());
+        String output = json ? Json.write(fields.get()) : text.get().toString();
+        out.print(output.endsWith("\n") ? output : output + System.lineSeparator());
         out.flush();
     }
 }

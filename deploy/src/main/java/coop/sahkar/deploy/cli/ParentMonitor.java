@@ -4,25 +4,28 @@ import java.io.IOException;
 import org.jline.utils.Signals;
 
 /**
- * Ends this process when its standard input does. The process that started it holds the other end
- * of that pipe, and the kernel closes it however that process ends.
+ * Halts this process when its stdin reaches EOF. The parent holds the other end of the pipe, which
+ * the kernel closes however the parent exits.
  */
 final class ParentMonitor {
     private ParentMonitor() {}
 
     static void start() {
-        // A Ctrl-C in the parent's terminal is for the parent, who may mean an answer by it.
+        // Ignore Ctrl-C from the shared terminal: the parent may use it to cancel a generation.
         Signals.register("INT", () -> {});
-        Thread.ofPlatform().daemon().name("sahkar-parent-watch").start(ParentMonitor::watch);
+        Thread.ofPlatform()
+                .daemon()
+                .name("sahkar-parent-watch")
+                .start(ParentMonitor::haltOnStdinEof);
     }
 
-    private static void watch() {
+    private static void haltOnStdinEof() {
         try {
             while (System.in.read() >= 0) {
-                // nothing is ever said; only the end counts
+                // Discard input; only EOF matters.
             }
         } catch (IOException e) {
-            // as good as the end
+            // Treat a read error as EOF.
         }
         Runtime.getRuntime().halt(ExitCode.OK);
     }

@@ -24,7 +24,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Show or change the policy of the pool: who is served, the limits of each tier, the pool's own numbers, and what tokens cost in the ledger. Every coordinator follows it at once.",
             "",
-            OperatorOptions.BY_WHAT_RIGHT,
+            OperatorOptions.AUTH_HELP,
             "To look, no key is needed.",
             "",
             "A limit of 0 is none. A tier begins with its first setting and ends with tiers.NAME=none.",
@@ -43,7 +43,6 @@ import picocli.CommandLine.Parameters;
             "  sahkar policy > policy.txt; edit policy.txt; sahkar policy set --file policy.txt"
         })
 final class PolicyCommand extends Subcommand {
-    /** What to do with it. */
     enum Action {
         SHOW,
         SET
@@ -52,7 +51,7 @@ final class PolicyCommand extends Subcommand {
     private static final int MAX_FILE_BYTES = 64 * 1024;
 
     @Mixin private OperatorOptions operator = new OperatorOptions();
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Parameters(
             index = "0",
@@ -87,40 +86,40 @@ final class PolicyCommand extends Subcommand {
         PolicyReply reply =
                 switch (action) {
                     case SHOW ->
-                            operator.ask(
+                            operator.call(
                                     stub -> stub.getPolicy(GetPolicyRequest.getDefaultInstance()));
                     case SET -> {
-                        SetPolicyRequest request = request();
-                        yield operator.ask(stub -> stub.setPolicy(request));
+                        SetPolicyRequest request = buildRequest();
+                        yield operator.call(stub -> stub.setPolicy(request));
                     }
                 };
-        Map<String, String> all = new LinkedHashMap<>();
-        reply.getSettingsList().forEach(one -> all.put(one.getName(), one.getValue()));
-        form.print(
+        Map<String, String> values = new LinkedHashMap<>();
+        reply.getSettingsList().forEach(entry -> values.put(entry.getName(), entry.getValue()));
+        output.print(
                 out(),
-                () -> all,
+                () -> values,
                 () ->
-                        all.entrySet().stream()
-                                .map(one -> one.getKey() + "=" + one.getValue())
+                        values.entrySet().stream()
+                                .map(entry -> entry.getKey() + "=" + entry.getValue())
                                 .collect(Collectors.joining("\n")));
         return ExitCode.OK;
     }
 
-    private SetPolicyRequest request() {
-        List<String> lines = new ArrayList<>(lines());
+    private SetPolicyRequest buildRequest() {
+        List<String> lines = new ArrayList<>(readFileLines());
         lines.addAll(settings);
         if (lines.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE, "Say what to change, such as anonymous=off; or --file FILE.");
         }
         SetPolicyRequest.Builder request = SetPolicyRequest.newBuilder();
-        lines.forEach(line -> request.addSettings(setting(line)));
-        expected.forEach(line -> request.addExpected(setting(line)));
+        lines.forEach(line -> request.addSettings(parseSetting(line)));
+        expected.forEach(line -> request.addExpected(parseSetting(line)));
         return request.build();
     }
 
-    /** Reads {@code NAME=VALUE}. */
-    static PolicySetting setting(String line) {
+    /** Parses {@code NAME=VALUE}. */
+    static PolicySetting parseSetting(String line) {
         int equals = line.indexOf('=');
         if (equals < 1) {
             throw new CommandFailure(ExitCode.USAGE, "'%s' is not NAME=VALUE.".formatted(line));
@@ -131,7 +130,7 @@ final class PolicyCommand extends Subcommand {
                 .build();
     }
 
-    private List<String> lines() {
+    private List<String> readFileLines() {
         if (file.isEmpty()) {
             return List.of();
         }

@@ -18,56 +18,56 @@ import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 
-/** What the command asks of coordinators beyond what the client library offers. */
+/** Coordinator calls that the CLI needs beyond those of the client library. */
 final class PoolCalls {
     private static final int TIMEOUT_SECONDS = 15;
 
     private PoolCalls() {}
 
     /**
-     * What the first coordinator says that answers.
+     * Makes the call on the first available coordinator.
      *
-     * @param refusal a sentence for who answers, and refuses
+     * @param errorMessage builds the error message when a coordinator rejects the call
      */
-    static <T> T first(
+    static <T> T callFirst(
             List<CoordinatorAddress> coordinators,
             Transport transport,
-            Function<ManagedChannel, T> question,
-            BiFunction<CoordinatorAddress, Status, String> refusal) {
-        StatusRuntimeException away = null;
+            Function<ManagedChannel, T> call,
+            BiFunction<CoordinatorAddress, Status, String> errorMessage) {
+        StatusRuntimeException unavailable = null;
         for (CoordinatorAddress address : coordinators) {
             ManagedChannel channel = transport.to(address.toString(), PeerRule.COORDINATOR).build();
             try {
-                return question.apply(channel);
+                return call.apply(channel);
             } catch (StatusRuntimeException e) {
-                if (!ConnectionDiagnosis.by(e)) {
-                    String sentence = refusal.apply(address, e.getStatus());
-                    throw new CommandFailure(ExitCode.FAILED, sentence, e);
+                if (!ConnectionDiagnosis.isUnavailable(e)) {
+                    String message = errorMessage.apply(address, e.getStatus());
+                    throw new CommandFailure(ExitCode.FAILED, message, e);
                 }
-                away = e;
+                unavailable = e;
             } finally {
                 channel.shutdownNow();
             }
         }
-        throw ConnectionDiagnosis.failure(coordinators, transport, away);
+        throw ConnectionDiagnosis.failure(coordinators, transport, unavailable);
     }
 
-    /** The status as the first coordinator that answers sees it. */
+    /** Fetches the pool status from the first available coordinator. */
     static PoolStatus status(List<CoordinatorAddress> coordinators, Transport transport) {
-        return first(
+        return callFirst(
                 coordinators,
                 transport,
                 channel ->
                         PoolGrpc.newBlockingStub(channel)
                                 .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                 .status(PoolStatusRequest.getDefaultInstance()),
-                (address, said) ->
+                (address, status) ->
                         "The coordinator at %s tells no status: %s."
-                                .formatted(address, SpokenStatus.of(said)));
+                                .formatted(address, SpokenStatus.of(status)));
     }
 
     /** The model to use when none was named: the only one, else the only one that is ready. */
-    static String onlyModel(InferenceClient client) {
+    static String defaultModel(InferenceClient client) {
         List<ModelInfo> models = client.models();
         List<ModelInfo> ready = models.stream().filter(ModelInfo::ready).toList();
         if (models.isEmpty()) {

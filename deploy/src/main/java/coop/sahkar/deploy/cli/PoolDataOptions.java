@@ -4,7 +4,7 @@ import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** Which pool a command speaks to that keeps nothing itself. */
+/** {@link PoolOptions} plus {@code --data}, for commands that have no data folder of their own. */
 final class PoolDataOptions extends PoolOptions {
     @Option(
             names = "--data",

@@ -15,14 +15,14 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 
 /**
- * Which pool a command speaks to, and how. What is not said is taken from the nodes of this
- * machine: where they find the pool, and the certificate of its co-operative.
+ * Options that select the pool a command connects to, and how. Defaults come from the data folders
+ * of this machine's nodes: the coordinator addresses and the CA certificate.
  */
 class PoolOptions {
-    private static final String USUAL = "127.0.0.1:7311";
+    private static final String DEFAULT_ADDRESS = "127.0.0.1:7311";
 
-    /** Kinds of nodes whose folders may say it, the one that knows best first. */
-    private static final List<String> NODES = List.of("coordinator", "client", "worker");
+    /** The node kinds whose folders provide defaults, most authoritative first. */
+    private static final List<String> NODE_KINDS = List.of("coordinator", "client", "worker");
 
     @Option(
             names = {"-c", "--coordinator"},
@@ -30,7 +30,9 @@ class PoolOptions {
             split = ",",
             description = {
                 "A coordinator of the pool; several, separated by commas, are tried in turn.",
-                "Default: this machine's, else those that its worker knows, else " + USUAL + "."
+                "Default: this machine's, else those that its worker knows, else "
+                        + DEFAULT_ADDRESS
+                        + "."
             })
     private List<String> coordinators = List.of();
 
@@ -41,44 +43,44 @@ class PoolOptions {
                 "Speak encrypted, and only with coordinators of the co-operative whose certificate (ca.pem) this file holds.",
                 "Default: that of this machine's coordinator or worker; unencrypted if there is none."
             })
-    private @Nullable Path authority;
+    private @Nullable Path caFile;
 
     private @Nullable Path data;
-    private @Nullable Boolean openHere;
+    private @Nullable Boolean localPlaintext;
 
-    /** Those of a command, wherever among its options they are. */
-    static Optional<PoolOptions> of(CommandSpec command) {
-        return command.userObject() instanceof PoolOptions own
-                ? Optional.of(own)
+    /** Finds a command's pool options, searching nested mixins. */
+    static Optional<PoolOptions> find(CommandSpec command) {
+        return command.userObject() instanceof PoolOptions local
+                ? Optional.of(local)
                 : command.mixins().values().stream()
-                        .flatMap(mixin -> of(mixin).stream())
+                        .flatMap(mixin -> find(mixin).stream())
                         .findFirst();
     }
 
     /**
-     * Looks for this machine's nodes there.
+     * Sets the data folder of this machine's nodes.
      *
-     * @param folder null for the usual one
+     * @param folder null for the default
      */
-    PoolOptions at(@Nullable Path folder) {
+    PoolOptions withDataFolder(@Nullable Path folder) {
         data = folder;
         return this;
     }
 
-    /** The data folder of this machine's nodes; null for the usual one. */
+    /** The data folder of this machine's nodes; null for the default. */
     @Nullable Path data() {
         return data;
     }
 
-    private Path folder(String node) {
-        Path named = data();
-        Path base = named == null ? XdgFolders.data(System.getenv()) : named;
+    private Path nodeFolder(String node) {
+        Path explicit = data();
+        Path base = explicit == null ? XdgFolders.data(System.getenv()) : explicit;
         return base.resolve(node).toAbsolutePath();
     }
 
-    /** How coordinators are spoken with. */
+    /** The transport to coordinators: TLS if a CA certificate is known, otherwise plaintext. */
     Transport transport() {
-        Optional<Path> certificate = authority();
+        Optional<Path> certificate = caFile();
         try {
             return certificate.isEmpty() ? Transport.OPEN : Transport.trusting(certificate.get());
         } catch (IOException e) {
@@ -87,22 +89,25 @@ class PoolOptions {
     }
 
     /**
-     * How operators speak with coordinators: with the certificate of this machine's, if it has one
-     * and they can read it.
+     * The transport for operators: uses the local coordinator's certificate if it exists and is
+     * readable.
      */
     Transport operatorTransport() {
-        NodeMembership own = NodeMembership.in(folder(NODES.getFirst()));
-        return own.present() && !openHere() ? own.transport() : transport();
+        NodeMembership local = NodeMembership.load(nodeFolder(NODE_KINDS.getFirst()));
+        return local.hasCertificate() && !isLocalPlaintext() ? local.transport() : transport();
     }
 
-    /** The same for publishers: coordinators that know theirs let only those publish. */
+    /**
+     * The transport for publishers. A pool with TLS accepts publications only with a node
+     * certificate.
+     */
     Transport publisherTransport() {
-        if (!encrypted()) {
+        if (!usesTls()) {
             return Transport.OPEN;
         }
         return Stream.of("client", "coordinator")
-                .map(node -> NodeMembership.in(folder(node)))
-                .filter(NodeMembership::present)
+                .map(node -> NodeMembership.load(nodeFolder(node)))
+                .filter(NodeMembership::hasCertificate)
                 .findFirst()
                 .orElseThrow(() ->
                         new CommandFailure(
@@ -111,35 +116,35 @@ class PoolOptions {
                 .transport();
     }
 
-    private Optional<Path> authority() {
-        if (authority != null) {
-            if (!Files.isReadable(authority)) {
+    private Optional<Path> caFile() {
+        if (caFile != null) {
+            if (!Files.isReadable(caFile)) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
                         "--ca: %s is no file that can be read; name the ca.pem of the co-operative."
-                                .formatted(authority));
+                                .formatted(caFile));
             }
-            return Optional.of(authority);
+            return Optional.of(caFile);
         }
-        Optional<Path> known =
-                NODES.stream()
-                        .map(node -> NodeMembership.in(folder(node)))
-                        .filter(NodeMembership::present)
-                        .map(NodeMembership::publicCertificate)
+        Optional<Path> localCa =
+                NODE_KINDS.stream()
+                        .map(node -> NodeMembership.load(nodeFolder(node)))
+                        .filter(NodeMembership::hasCertificate)
+                        .map(NodeMembership::caCertificate)
                         .findFirst()
-                        .filter(_ -> !openHere());
-        checkNamed(known.isPresent(), "name it with --ca FILE (its ca.pem)");
-        return known;
+                        .filter(_ -> !isLocalPlaintext());
+        requireTlsForHttps(localCa.isPresent(), "name it with --ca FILE (its ca.pem)");
+        return localCa;
     }
 
     /**
-     * Checks that nobody is spoken with openly whose address begins with {@code https://}.
+     * Refuses to connect in plaintext to an {@code https://} address.
      *
-     * @param encrypted whether there is a certificate
-     * @param remedy how to come by one
+     * @param encrypted whether a certificate is available
+     * @param remedy how to get one, for the error message
      */
-    void checkNamed(boolean encrypted, String remedy) {
-        if (!encrypted && coordinators.stream().anyMatch(CoordinatorAddressParser::encrypted)) {
+    void requireTlsForHttps(boolean encrypted, String remedy) {
+        if (!encrypted && coordinators.stream().anyMatch(CoordinatorAddressParser::isHttps)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--coordinator: https:// takes the certificate of the co-operative; %s."
@@ -147,71 +152,74 @@ class PoolOptions {
         }
     }
 
-    /** A pool of this machine alone may run beside the co-operative that the machine belongs to. */
-    private boolean openHere() {
-        Boolean known = openHere;
-        if (known == null) {
-            known = addresses().stream().allMatch(PoolOptions::openHere);
-            openHere = known;
+    /**
+     * True if all addresses are plaintext coordinators on loopback. Such a pool may run alongside
+     * the co-operative that this machine belongs to.
+     */
+    private boolean isLocalPlaintext() {
+        Boolean cached = localPlaintext;
+        if (cached == null) {
+            cached = addresses().stream().allMatch(PoolOptions::isLocalPlaintext);
+            localPlaintext = cached;
         }
-        return known;
+        return cached;
     }
 
-    private static boolean openHere(CoordinatorAddress at) {
-        if (!new Endpoint(at.host(), at.port()).loopback()) {
+    private static boolean isLocalPlaintext(CoordinatorAddress address) {
+        if (!new Endpoint(address.host(), address.port()).isLoopback()) {
             return false;
         }
-        AddressProbe who = AddressProbe.at(at);
-        return who == AddressProbe.OPEN || who == AddressProbe.OPEN_WITHOUT_MAJORITY;
+        AddressProbe probe = AddressProbe.probe(address);
+        return probe == AddressProbe.PLAINTEXT || probe == AddressProbe.PLAINTEXT_NO_QUORUM;
     }
 
-    /** Whether coordinators are spoken with encrypted. */
-    boolean encrypted() {
-        return authority().isPresent();
+    boolean usesTls() {
+        return caFile().isPresent();
     }
 
-    /** Whether no coordinator was named. */
-    boolean unnamed() {
+    /** True if {@code --coordinator} was not given. */
+    boolean usesDefaultAddresses() {
         return coordinators.isEmpty();
     }
 
     List<CoordinatorAddress> addresses() {
         try {
-            return (unnamed() ? known() : coordinators)
-                    .stream().map(CoordinatorAddressParser::read).distinct().toList();
+            return (usesDefaultAddresses() ? knownAddresses() : coordinators)
+                    .stream().map(CoordinatorAddressParser::parse).distinct().toList();
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--coordinator: " + e.getMessage() + ".", e);
         }
     }
 
-    /** Where nodes of this machine find the pool. */
-    private List<String> known() {
-        KnownCoordinators attached = KnownCoordinators.in(folder("worker"));
-        Optional<Endpoint> own =
-                SavedAddresses.read(folder("coordinator")).map(SavedAddresses::listen);
-        if (own.isPresent() && own.get().port() != 0) {
-            return attached.with(List.of(own.get().here().toString()));
+    /** The coordinator addresses that this machine's nodes know. */
+    private List<String> knownAddresses() {
+        KnownCoordinators attached = KnownCoordinators.load(nodeFolder("worker"));
+        Optional<Endpoint> local =
+                SavedAddresses.read(nodeFolder("coordinator")).map(SavedAddresses::listen);
+        if (local.isPresent() && local.get().port() != 0) {
+            return attached.mergeWith(List.of(local.get().forLocalClient().toString()));
         }
         List<String> workers = attached.all();
         return Stream.concat(
                         Stream.of(workers),
-                        NODES.stream().map(node -> NodeMembership.in(folder(node)).coordinators()))
+                        NODE_KINDS.stream()
+                                .map(node -> NodeMembership.load(nodeFolder(node)).coordinators()))
                 .filter(list -> !list.isEmpty())
                 .findFirst()
-                .orElse(List.of(USUAL));
+                .orElse(List.of(DEFAULT_ADDRESS));
     }
 
     InferenceClient client() {
         return client("");
     }
 
-    /** The same with an API key; empty for none. */
+    /** Creates a client with an API key; empty for none. */
     InferenceClient client(String key) {
         InferenceClient.Builder builder =
                 InferenceClient.builder()
                         .addresses(addresses().stream().map(CoordinatorAddress::toString).toList());
         try {
-            return authority().map(builder::authority).orElse(builder).key(key).build();
+            return caFile().map(builder::authority).orElse(builder).key(key).build();
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--ca or --key: " + e.getMessage() + ".", e);
         }

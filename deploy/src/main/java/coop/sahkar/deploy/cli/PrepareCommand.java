@@ -42,12 +42,12 @@ final class PrepareCommand extends Subcommand {
             return ExitCode.OK;
         }
         Path launcher = SahkarHome.launcher();
-        Path records = SahkarHome.records();
-        long begun = System.nanoTime();
+        Path aotCache = SahkarHome.aotCacheFolder();
+        long startNanos = System.nanoTime();
         try (ResourceScope lifetime = new ResourceScope()) {
-            AotCacheRecorder recorder = lifetime.add(AotCacheRecorder.in(launcher, records));
-            if (recorder.done()) {
-                note("Prepared already: %s".formatted(records));
+            AotCacheRecorder recorder = lifetime.add(AotCacheRecorder.create(launcher, aotCache));
+            if (recorder.isPrepared()) {
+                note("Prepared already: %s".formatted(aotCache));
                 return ExitCode.OK;
             }
             note("prepare: running a small demo and recording how it starts ...");
@@ -55,9 +55,9 @@ final class PrepareCommand extends Subcommand {
             note(
                     "Recorded in %.0f s how commands start: %s in %s"
                             .formatted(
-                                    (System.nanoTime() - begun) / 1e9,
+                                    (System.nanoTime() - startNanos) / 1e9,
                                     HumanFormat.bytes(recorder.bytes()),
-                                    records));
+                                    aotCache));
             return ExitCode.OK;
         } catch (DemoException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);

@@ -31,7 +31,6 @@ import picocli.CommandLine.Parameters;
             "  GROQ_API_KEY=gsk_... sahkar providers check"
         })
 final class ProvidersCommand extends Subcommand {
-    /** What to do with them. */
     enum Action {
         LIST,
         CHECK
@@ -44,7 +43,7 @@ final class ProvidersCommand extends Subcommand {
             description = "list, the default, or check: ask each whose key is in the environment.")
     private Action action = Action.LIST;
 
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     private record CheckResult(FreeProvider provider, boolean failed, String result) {}
 
@@ -57,58 +56,60 @@ final class ProvidersCommand extends Subcommand {
     }
 
     private int list() {
-        List<FreeProvider> all = Catalog.all();
-        form.print(
-                out(), () -> all.stream().map(ProvidersCommand::fields).toList(), () -> table(all));
+        List<FreeProvider> providers = Catalog.all();
+        output.print(
+                out(),
+                () -> providers.stream().map(ProvidersCommand::fields).toList(),
+                () -> table(providers));
         return ExitCode.OK;
     }
 
-    private static Table table(List<FreeProvider> all) {
+    private static Table table(List<FreeProvider> providers) {
         Table table = new Table("NAME", "KEY", "TRAINS", "CONTEXT", "FREE LIMITS");
-        for (FreeProvider provider : all) {
+        for (FreeProvider provider : providers) {
             table.row(
                     provider.name(),
                     provider.keyVariable(),
-                    shown(provider.training()),
-                    provider.context().value().equals("0") ? "-" : shown(provider.context()),
-                    shown(provider.limits()));
+                    formatFact(provider.training()),
+                    provider.context().value().equals("0") ? "-" : formatFact(provider.context()),
+                    formatFact(provider.limits()));
         }
         return table;
     }
 
-    private static String shown(Fact fact) {
-        boolean plain = fact.verified() || fact.value().equals("unknown");
-        return fact.value() + (plain ? "" : "?");
+    private static String formatFact(Fact fact) {
+        boolean unmarked = fact.verified() || fact.value().equals("unknown");
+        return fact.value() + (unmarked ? "" : "?");
     }
 
     private int check() {
-        List<CheckResult> checked = new ArrayList<>();
+        List<CheckResult> results = new ArrayList<>();
         for (FreeProvider provider : Catalog.all()) {
-            checked.add(check(provider, System.getenv()));
+            results.add(check(provider, System.getenv()));
         }
         Table table = new Table("NAME", "RESULT");
-        checked.forEach(c -> table.row(c.provider.name(), c.result));
-        form.print(
+        results.forEach(c -> table.row(c.provider.name(), c.result));
+        output.print(
                 out(),
                 () ->
-                        checked.stream()
+                        results.stream()
                                 .map(c ->
                                         Json.object("name", c.provider.name(), "result", c.result))
                                 .toList(),
                 () -> table);
-        return checked.stream().anyMatch(CheckResult::failed) ? ExitCode.FAILED : ExitCode.OK;
+        return results.stream().anyMatch(CheckResult::failed) ? ExitCode.FAILED : ExitCode.OK;
     }
 
-    private static CheckResult check(FreeProvider free, Map<String, String> environment) {
-        String key = environment.getOrDefault(free.keyVariable(), "");
+    private static CheckResult check(FreeProvider entry, Map<String, String> environment) {
+        String key = environment.getOrDefault(entry.keyVariable(), "");
         if (key.isBlank()) {
-            return new CheckResult(free, false, "no key; set " + free.keyVariable());
+            return new CheckResult(entry, false, "no key; set " + entry.keyVariable());
         }
-        try (Provider provider = free.provider(key, "")) {
+        try (Provider provider = entry.provider(key, "")) {
             List<String> models = provider.modelNames();
-            return new CheckResult(free, false, "opens, with %d models".formatted(models.size()));
+            return new CheckResult(entry, false, "opens, with %d models".formatted(models.size()));
         } catch (InferenceException e) {
-            return new CheckResult(free, true, String.valueOf(e.getMessage()));
+            return new CheckResult(entry, true, String.valueOf(e.getMessage()));
         }
     }
 

@@ -53,7 +53,7 @@ final class PublishCommand extends Subcommand {
                 "Or a model that Ollama has pulled on this machine, such as qwen3:8b.",
                 "Or hf.co/USER/REPO, with :Q4_K_M or /FILE.gguf behind it if there are several, or the address of its page."
             })
-    private String named = "";
+    private String modelReference = "";
 
     @Option(
             names = "--name",
@@ -94,29 +94,29 @@ final class PublishCommand extends Subcommand {
 
     @Mixin private ListenOptions listen = new ListenOptions();
 
-    /** Whether workers can do without this process. */
+    /** True once the workers no longer need this process. */
     private volatile boolean fetched;
 
     @Override
     public Integer call() throws InterruptedException {
-        pool.at(data.named());
+        pool.withDataFolder(data.explicitFolder());
         Transport transport = pool.publisherTransport();
         boolean encrypted = transport.tls().isPresent();
-        expose.check(List.of(listen.at()), encrypted);
-        String instead = template();
+        expose.check(List.of(listen.listen()), encrypted);
+        String chatTemplate = readTemplate();
         try (ResourceScope lifetime = new ResourceScope()) {
             ModelOrigin origin =
-                    lifetime.add(ModelLocator.open(named, System.getenv(), this::note));
+                    lifetime.add(ModelLocator.open(modelReference, System.getenv(), this::note));
             InferenceClient client = lifetime.add(pool.client());
-            client.models(); // says at once when no coordinator answers
+            client.models(); // Fails fast if no coordinator is reachable.
             note(
-                    MemoryEstimate.sentence(
+                    MemoryEstimate.describe(
                             origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
-            boolean serve = stay || (urls.isEmpty() && origin.needed());
+            boolean serve = stay || (urls.isEmpty() && origin.requiresServing());
             if (serve) {
-                listen.facing(pool.addresses().getFirst(), encrypted, this::note);
+                listen.defaultToAddressFacing(pool.addresses().getFirst(), encrypted, this::note);
             }
-            Publication published = lifetime.add(publish(origin, instead, serve, transport));
+            Publication published = lifetime.add(publish(origin, chatTemplate, serve, transport));
             note(
                     "%s as %s"
                             .formatted(
@@ -125,18 +125,18 @@ final class PublishCommand extends Subcommand {
                                             : "Published",
                                     published.modelId()));
             published.warning().ifPresent(this::note);
-            withoutChat(published).ifPresent(this::note);
+            chatWarning(published).ifPresent(this::note);
             if (serve || urls.isEmpty()) {
                 if (!serve) {
                     note("Workers fetch it from the hub. Ctrl-C ends the waiting, not that.");
                 }
                 fetched = !serve;
-                lifetime.add(this::interrupted);
-                ModelReadiness.untilServed(pool.addresses(), pool.transport(), published.modelId());
+                lifetime.add(this::warnIfInterrupted);
+                ModelReadiness.awaitServed(pool.addresses(), pool.transport(), published.modelId());
                 fetched = true;
             }
             if (stay) {
-                note("Serving %s until Ctrl-C.".formatted(named));
+                note("Serving %s until Ctrl-C.".formatted(modelReference));
                 lifetime.await();
             }
             out().println(published.modelId());
@@ -145,15 +145,17 @@ final class PublishCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    /** Whoever presses Ctrl-C while workers fetch leaves a model behind that cannot answer. */
-    private void interrupted() {
-        if (!fetched && ResourceScope.endsFromOutside()) {
-            note("Workers lack a part of %s still; publish it again to go on.".formatted(named));
+    /** Warns that Ctrl-C during the download leaves the model incomplete. */
+    private void warnIfInterrupted() {
+        if (!fetched && ResourceScope.isJvmShuttingDown()) {
+            note(
+                    "Workers lack a part of %s still; publish it again to go on."
+                            .formatted(modelReference));
         }
     }
 
-    /** Why nobody can chat with a model, if that is so. */
-    static Optional<String> withoutChat(Publication published) {
+    /** Explains why the model cannot be used for chat; empty if it can. */
+    static Optional<String> chatWarning(Publication published) {
         return published.chatProblem().isEmpty()
                 ? Optional.empty()
                 : Optional.of(
@@ -161,7 +163,7 @@ final class PublishCommand extends Subcommand {
                                 + published.chatProblem());
     }
 
-    private String template() {
+    private String readTemplate() {
         try {
             return template == null ? "" : ChatTemplateOverride.read(template);
         } catch (StoreException e) {
@@ -170,21 +172,22 @@ final class PublishCommand extends Subcommand {
     }
 
     private Publication publish(
-            ModelOrigin origin, String instead, boolean serve, Transport transport)
+            ModelOrigin origin, String chatTemplate, boolean serve, Transport transport)
             throws InterruptedException {
         List<String> coordinators =
                 pool.addresses().stream().map(CoordinatorAddress::toString).toList();
         PublishOptions options =
                 PublishOptions.local(coordinators, Time.system())
                         .withName(name)
-                        .withChatTemplate(instead)
-                        .withMinStages(minStages == null ? PublishOptions.AS_BEFORE : minStages)
+                        .withChatTemplate(chatTemplate)
+                        .withMinStages(
+                                minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)
                         .withSources(urls, serve)
-                        .withBind(listen.at().socket(), listen.advertised())
-                        .with(transport);
+                        .withBind(listen.listen().socketAddress(), listen.advertised())
+                        .withTransport(transport);
         long bytes = origin.model().fileBytes();
         try (Progress bar = Progress.ofBytes("Reading " + origin.fileName(), bytes)) {
-            return Publisher.publish(origin, options, bar::at);
+            return Publisher.publish(origin, options, bar::update);
         } catch (StoreException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }

@@ -9,35 +9,36 @@ import ch.qos.logback.core.spi.ContextAwareBase;
 import org.slf4j.Logger;
 
 /**
- * What Logback does: as much as {@link Logging} was told, on stderr. Found by Logback as a service.
+ * Configures Logback to log to stderr at the level set in {@link Logging}. Logback finds it through
+ * the service loader.
  */
 public final class QuietLogging extends ContextAwareBase implements Configurator {
     static final String CONSOLE = "stderr";
 
     @Override
     public ExecutionStatus configure(LoggerContext context) {
-        PatternLayoutEncoder lines = new PatternLayoutEncoder();
-        lines.setContext(context);
-        lines.setPattern("%-5level %logger{0}: %msg%n%nopex");
-        lines.start();
+        PatternLayoutEncoder encoder = new PatternLayoutEncoder();
+        encoder.setContext(context);
+        encoder.setPattern("%-5level %logger{0}: %msg%n%nopex");
+        encoder.start();
         ConsoleAppender<ILoggingEvent> console = new ConsoleAppender<>();
         console.setContext(context);
         console.setName(CONSOLE);
         console.setTarget("System.err");
-        console.setEncoder(lines);
-        LibraryLogFilter ours = new LibraryLogFilter();
-        ours.start();
-        console.addFilter(ours);
-        console.addFilter(seldom(context));
+        console.setEncoder(encoder);
+        LibraryLogFilter libraryFilter = new LibraryLogFilter();
+        libraryFilter.start();
+        console.addFilter(libraryFilter);
+        console.addFilter(newRepeatFilter(context));
         console.start();
         ch.qos.logback.classic.Logger root = context.getLogger(Logger.ROOT_LOGGER_NAME);
         root.addAppender(console);
-        Logging.begin(context);
+        Logging.onLogbackStart(context);
         return ExecutionStatus.DO_NOT_INVOKE_NEXT_IF_ANY;
     }
 
-    /** For each place that lines go to, one of its own. */
-    static RepeatedWarningFilter seldom(LoggerContext context) {
+    /** Creates a filter for repeated warnings; each appender needs its own instance. */
+    static RepeatedWarningFilter newRepeatFilter(LoggerContext context) {
         RepeatedWarningFilter filter = new RepeatedWarningFilter();
         filter.setContext(context);
         filter.start();

@@ -8,19 +8,19 @@ import ch.qos.logback.core.spi.FilterReply;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Lets a warning that comes again and again, such as of what is tried every second, through as
- * {@link MessageThrottle} says; {@code -vv} shows them all.
+ * Throttles repeated warnings, such as those from a retry loop, with a {@link MessageThrottle};
+ * {@code -vv} shows all of them.
  */
 final class RepeatedWarningFilter extends Filter<ILoggingEvent> {
-    private final MessageThrottle seldom = new MessageThrottle();
+    private final MessageThrottle throttle = new MessageThrottle();
 
     @Override
     public FilterReply decide(ILoggingEvent event) {
-        if (!event.getLevel().isGreaterOrEqual(Level.WARN) || Logging.stackTraces()) {
+        if (!event.getLevel().isGreaterOrEqual(Level.WARN) || Logging.showsStackTraces()) {
             return FilterReply.NEUTRAL;
         }
         IThrowableProxy thrown = event.getThrowableProxy();
-        String whole =
+        String key =
                 thrown == null
                         ? event.getFormattedMessage()
                         : "%s %s %s"
@@ -29,6 +29,6 @@ final class RepeatedWarningFilter extends Filter<ILoggingEvent> {
                                         thrown.getClassName(),
                                         thrown.getMessage());
         long now = TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
-        return seldom.say(whole, now).isPresent() ? FilterReply.NEUTRAL : FilterReply.DENY;
+        return throttle.tryReport(key, now).isPresent() ? FilterReply.NEUTRAL : FilterReply.DENY;
     }
 }

@@ -6,25 +6,26 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a donor wants to lend, as far as it is there: a pool that counts on more would give the
- * worker parts that it cannot hold.
+ * The memory and threads that a donor offers. They are clamped to what the machine has, or the pool
+ * would assign shards that do not fit.
  *
  * @param memoryBytes null for what the machine can spare
- * @param threads null for one for each core
+ * @param threads null for one per core
  */
 record ResourceOffer(@Nullable Long memoryBytes, @Nullable Integer threads) {
 
     /**
-     * The same, with what is not there left out.
+     * Returns the offer, limited to this machine's resources.
      *
-     * @param processors that this process may use
-     * @param cards whether there may be graphics cards, whose memory counts too
-     * @param note hears what was changed, a line each
+     * @param processors the number available to this process
+     * @param mayHaveGpus whether there may be GPUs, whose memory counts too
+     * @param note receives one line per adjustment
      */
-    ResourceOffer on(Machine machine, int processors, boolean cards, Consumer<String> note) {
+    ResourceOffer clampTo(
+            Machine machine, int processors, boolean mayHaveGpus, Consumer<String> note) {
         Long memory = memoryBytes;
-        if (memory != null && !cards && memory > machine.memoryBytes()) {
-            long spare = machine.sensibleMemoryBytes();
+        if (memory != null && !mayHaveGpus && memory > machine.memoryBytes()) {
+            long spare = machine.defaultLentBytes();
             note.accept(
                     "--memory: this machine has %s, not %s; it lends the %s that it can spare."
                             .formatted(
@@ -33,13 +34,13 @@ record ResourceOffer(@Nullable Long memoryBytes, @Nullable Integer threads) {
                                     HumanFormat.bytes(spare)));
             memory = spare;
         }
-        Integer wanted = threads;
-        if (wanted != null && wanted > processors) {
+        Integer threadCount = threads;
+        if (threadCount != null && threadCount > processors) {
             note.accept(
                     "--threads: this machine has %d processors, not %d; it computes with %d threads."
-                            .formatted(processors, wanted, processors));
-            wanted = processors;
+                            .formatted(processors, threadCount, processors));
+            threadCount = processors;
         }
-        return new ResourceOffer(memory, wanted);
+        return new ResourceOffer(memory, threadCount);
     }
 }

@@ -7,40 +7,40 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Everything a command has started, ended once and in reverse: when the command is done, or when
- * Ctrl-C or a termination signal ends the JVM.
+ * Owns the resources that a command has started, and closes them once, in reverse order, when the
+ * command finishes or the JVM shuts down on Ctrl-C or a termination signal.
  */
 public final class ResourceScope implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ResourceScope.class);
 
-    private static volatile boolean endsFromOutside;
+    private static volatile boolean jvmShuttingDown;
 
-    private final Deque<AutoCloseable> started = new ArrayDeque<>();
-    private final CountDownLatch ended = new CountDownLatch(1);
+    private final Deque<AutoCloseable> resources = new ArrayDeque<>();
+    private final CountDownLatch stopped = new CountDownLatch(1);
     private boolean closing;
 
     public ResourceScope() {
-        Runtime.getRuntime().addShutdownHook(new Thread(this::endFromOutside, "sahkar-shutdown"));
+        Runtime.getRuntime().addShutdownHook(new Thread(this::onJvmShutdown, "sahkar-shutdown"));
     }
 
-    private void endFromOutside() {
-        endsFromOutside = true;
+    private void onJvmShutdown() {
+        jvmShuttingDown = true;
         close();
     }
 
     /**
-     * Whether Ctrl-C or a termination signal ends the JVM, and takes away what a command still
-     * uses: what fails from then on is no news.
+     * True if a signal is shutting down the JVM. Resources are then closed while the command still
+     * uses them, so later failures are expected and not reported.
      */
-    static boolean endsFromOutside() {
-        return endsFromOutside;
+    static boolean isJvmShuttingDown() {
+        return jvmShuttingDown;
     }
 
-    /** Takes charge of something; ends it at once if the end has come already. */
+    /** Takes ownership of a resource; closes it immediately if closing has already begun. */
     public <T extends AutoCloseable> T add(T resource) {
         synchronized (this) {
             if (!closing) {
-                started.push(resource);
+                resources.push(resource);
                 return resource;
             }
         }
@@ -48,14 +48,14 @@ public final class ResourceScope implements AutoCloseable {
         return resource;
     }
 
-    /** Waits until the process is told to end. */
+    /** Blocks until the process is asked to stop. */
     public void await() throws InterruptedException {
-        ended.await();
+        stopped.await();
     }
 
-    /** Lets {@link #await} return; closing is left to the one who waits. */
+    /** Releases {@link #await}; the waiting thread is responsible for closing. */
     public void end() {
-        ended.countDown();
+        stopped.countDown();
     }
 
     @Override
@@ -66,10 +66,10 @@ public final class ResourceScope implements AutoCloseable {
             }
             closing = true;
         }
-        while (!started.isEmpty()) {
-            end(started.pop());
+        while (!resources.isEmpty()) {
+            end(resources.pop());
         }
-        ended.countDown();
+        stopped.countDown();
     }
 
     private static void end(AutoCloseable resource) {

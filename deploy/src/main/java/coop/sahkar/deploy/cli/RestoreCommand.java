@@ -36,9 +36,9 @@ final class RestoreCommand extends Subcommand {
 
     @Override
     public Integer call() {
-        Path folder = data.folder("coordinator");
+        Path folder = data.createFolder("coordinator");
         try {
-            BackupRestorer.into(folder, id, Files.readAllBytes(file), Time.system());
+            BackupRestorer.restore(folder, id, Files.readAllBytes(file), Time.system());
         } catch (CoordinatorException e) {
             throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
         } catch (IOException e) {

@@ -6,22 +6,22 @@ import java.util.List;
 import java.util.Locale;
 import picocli.CommandLine.Option;
 
-/** What {@code sahkar bench --rounding} takes. */
+/** The option and report of {@code sahkar bench --rounding}. */
 final class RoundingBenchOptions {
     @Option(
             names = "--rounding",
             description =
                     "Instead of speeds, measure how far rounding moves a model's choice: in one process, five answers are computed token by token, and once more all at once, as a stage does that takes a lost one's place.")
-    private boolean wanted;
+    private boolean enabled;
 
-    boolean wanted() {
-        return wanted;
+    boolean enabled() {
+        return enabled;
     }
 
-    /** For people. */
+    /** Formats the results for the terminal. */
     static String table(String model, RoundingBench.Result figures) {
-        List<Double> moved = figures.moved();
-        List<Double> turned = figures.turned();
+        List<Double> marginShifts = figures.moved();
+        List<Double> flippedMargins = figures.turned();
         return String.format(
                 Locale.ROOT,
                 """
@@ -33,11 +33,11 @@ final class RoundingBenchOptions {
                 its lead had been, at most     %8.2f
                 """,
                 model,
-                moved.size(),
-                Quantiles.of(0.5, moved),
-                Quantiles.of(0.99, moved),
-                Quantiles.of(1, moved),
-                turned.size(),
-                Quantiles.of(1, turned));
+                marginShifts.size(),
+                Quantiles.of(0.5, marginShifts),
+                Quantiles.of(0.99, marginShifts),
+                Quantiles.of(1, marginShifts),
+                flippedMargins.size(),
+                Quantiles.of(1, flippedMargins));
     }
 }

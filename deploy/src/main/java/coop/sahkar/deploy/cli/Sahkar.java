@@ -44,21 +44,22 @@ import picocli.CommandLine.Spec;
 public final class Sahkar implements Runnable {
     private static final Map<String, Class<?>> COMMANDS = commands();
 
-    /** These ask what other commands take. */
-    private static final Set<Class<?>> OF_OTHERS = Set.of(ServiceCommand.class, HelpCommand.class);
+    /** Commands that inspect the options of other commands. */
+    private static final Set<Class<?>> NEED_ALL_COMMANDS =
+            Set.of(ServiceCommand.class, HelpCommand.class);
 
     @Option(
             names = {"-h", "--help"},
             usageHelp = true,
             description = "Show this help and exit.")
-    @SuppressWarnings("UnusedVariable") // picocli looks at it
+    @SuppressWarnings("UnusedVariable") // Read by picocli.
     private boolean help;
 
     @Option(
             names = {"-V", "--version"},
             versionHelp = true,
             description = "Print the version and exit.")
-    @SuppressWarnings("UnusedVariable") // picocli looks at it
+    @SuppressWarnings("UnusedVariable") // Read by picocli.
     private boolean version;
 
     @Spec private CommandSpec spec;
@@ -67,33 +68,33 @@ public final class Sahkar implements Runnable {
         this.spec = spec;
     }
 
-    /** Starts as {@code main} does, but returns the exit code. */
+    /** Runs the command line and returns the exit code instead of exiting. */
     static int run(String[] args, Map<String, String> environment) {
-        Logging.verbosity(0);
-        CommandLine command = of(named(args));
-        CliExceptionHandler failures = new CliExceptionHandler();
-        command.setExecutionExceptionHandler(failures);
-        command.setParameterExceptionHandler(failures);
+        Logging.setVerbosity(0);
+        CommandLine command = buildCommandLine(commandsToLoad(args));
+        CliExceptionHandler handler = new CliExceptionHandler();
+        command.setExecutionExceptionHandler(handler);
+        command.setParameterExceptionHandler(handler);
         try {
             Settings settings = Settings.read(args, environment);
-            settings.refuseUnknown(Sahkar::everything);
+            settings.rejectUnknown(Sahkar::fullCommandLine);
             command.setDefaultValueProvider(settings);
-            settings.doubts().forEach(doubt -> command.getErr().println("sahkar: " + doubt));
-        } catch (CommandFailure wrong) {
-            command.getErr().println("sahkar: " + wrong.getMessage());
+            settings.warnings().forEach(warning -> command.getErr().println("sahkar: " + warning));
+        } catch (CommandFailure failure) {
+            command.getErr().println("sahkar: " + failure.getMessage());
             command.getErr().flush();
-            return wrong.exitCode();
+            return failure.exitCode();
         }
         try {
             return command.execute(args);
-        } catch (Error broken) { // picocli hands on exceptions only
-            return failures.report(broken, command.getErr());
+        } catch (Error error) { // picocli passes only exceptions to the handler.
+            return handler.report(error, command.getErr());
         }
     }
 
     /**
-     * What is written, to files, the wire and logs, is the same in every language of a machine:
-     * some have digits of their own.
+     * Runs the command under the root locale, so that files, wire data and logs do not depend on
+     * the machine's locale (some locales have their own digits).
      */
     public static void main(String[] args) {
         Locale.setDefault(Locale.ROOT);
@@ -106,22 +107,22 @@ public final class Sahkar implements Runnable {
                 spec.commandLine(), "Say what to do; 'sahkar --help' lists the commands.");
     }
 
-    /** Finding out what a command takes takes time: where one is named, the others are left out. */
-    private static Map<String, Class<?>> named(String[] args) {
+    /** Returns only the invoked command where possible, because picocli's reflection is slow. */
+    private static Map<String, Class<?>> commandsToLoad(String[] args) {
         String first = args.length == 0 ? "" : args[0];
         Class<?> type = COMMANDS.get(first);
-        return type == null || OF_OTHERS.contains(type) ? COMMANDS : Map.of(first, type);
+        return type == null || NEED_ALL_COMMANDS.contains(type) ? COMMANDS : Map.of(first, type);
     }
 
-    static CommandLine everything() {
-        return of(COMMANDS);
+    static CommandLine fullCommandLine() {
+        return buildCommandLine(COMMANDS);
     }
 
-    private static CommandLine of(Map<String, Class<?>> commands) {
+    private static CommandLine buildCommandLine(Map<String, Class<?>> commands) {
         CommandLine command = new CommandLine(new Sahkar(CommandSpec.create()));
         commands.forEach(command::addSubcommand);
-        command.registerConverter(Path.class, XdgFolders::path);
-        command.registerConverter(boolean.class, BooleanConverter::read);
+        command.registerConverter(Path.class, XdgFolders::parsePath);
+        command.registerConverter(boolean.class, BooleanConverter::parse);
         command.setUsageHelpAutoWidth(true);
         command.setUsageHelpLongOptionsMaxWidth(32);
         command.setCaseInsensitiveEnumValuesAllowed(true);
@@ -129,13 +130,13 @@ public final class Sahkar implements Runnable {
         CommandLine service = command.getSubcommands().get("service");
         if (service != null) {
             service.setStopAtPositional(
-                    true); // what stands behind it are another command's options
+                    true); // The remaining options belong to the wrapped command.
         }
-        listExitCodes(command);
+        addExitCodesToHelp(command);
         return command;
     }
 
-    /** By name, in the order in which help lists them. */
+    /** The subcommands by name, in help order. */
     private static Map<String, Class<?>> commands() {
         Map<String, Class<?>> all = new LinkedHashMap<>();
         all.put("demo", DemoCommand.class);
@@ -166,12 +167,12 @@ public final class Sahkar implements Runnable {
         return all;
     }
 
-    private static void listExitCodes(CommandLine command) {
+    private static void addExitCodesToHelp(CommandLine command) {
         command.getCommandSpec()
                 .usageMessage()
                 .exitCodeListHeading("%nExit codes:%n")
                 .exitCodeList(exitCodes());
-        command.getSubcommands().values().forEach(Sahkar::listExitCodes);
+        command.getSubcommands().values().forEach(Sahkar::addExitCodesToHelp);
     }
 
     private static Map<String, String> exitCodes() {

@@ -4,25 +4,25 @@ import java.nio.file.Path;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** Where the distribution that this program runs from was unpacked; its launcher tells. */
+/** Paths of the installed distribution, which the launcher script passes as system properties. */
 final class SahkarHome {
     private SahkarHome() {}
 
     static Path folder() {
-        return told("sahkar.home");
+        return requirePathProperty("sahkar.home");
     }
 
-    /** The same; null if no launcher has started this. */
-    static @Nullable Path folderIfAny() {
+    /** The distribution folder; null if the JVM was not started by the launcher. */
+    static @Nullable Path folderOrNull() {
         return Optional.ofNullable(System.getProperty("sahkar.home")).map(Path::of).orElse(null);
     }
 
-    /** Where the launcher looks for what 'sahkar prepare' has recorded. */
-    static Path records() {
-        return told("sahkar.records");
+    /** The folder where the launcher looks for the AOT caches from {@code sahkar prepare}. */
+    static Path aotCacheFolder() {
+        return requirePathProperty("sahkar.records");
     }
 
-    private static Path told(String property) {
+    private static Path requirePathProperty(String property) {
         return Optional.ofNullable(System.getProperty(property))
                 .map(Path::of)
                 .orElseThrow(() ->
@@ -31,7 +31,7 @@ final class SahkarHome {
                                 "This command starts workers through bin/sahkar; start it the same way."));
     }
 
-    /** What starts a sahkar command in a process of its own. */
+    /** The script that runs a sahkar command in a new process. */
     static Path launcher() {
         if (System.getProperty("os.name").startsWith("Windows")) {
             throw new CommandFailure(

@@ -6,7 +6,7 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** How an answer is to be made. */
+/** Command-line options for sampling and generation limits. */
 final class SamplingOptions {
     @Option(
             names = {"-t", "--temperature"},

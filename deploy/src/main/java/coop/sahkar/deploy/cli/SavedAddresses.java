@@ -16,17 +16,16 @@ import org.slf4j.LoggerFactory;
 import picocli.CommandLine.TypeConversionException;
 
 /**
- * Where a node listens, and where others are told that they reach it. Kept in its data folder, in
- * the file {@code addresses}, for starts at which nobody says so. Nothing else is kept: neither
- * secrets, nor the leave to listen unencrypted.
+ * A node's listen and advertised addresses, saved in the file {@code addresses} in its data folder
+ * as defaults for later starts. Secrets and the plaintext opt-in are never saved.
  *
- * @param listen where it listens
- * @param advertised where others reach it, if that was said; else empty
- * @param recalled whether {@code listen} is from an earlier start
+ * @param listen the listen address
+ * @param advertised the explicitly advertised addresses; empty if none
+ * @param restored whether {@code listen} comes from an earlier start
  */
-record SavedAddresses(Endpoint listen, List<String> advertised, boolean recalled) {
+record SavedAddresses(Endpoint listen, List<String> advertised, boolean restored) {
     private static final Logger LOG = LoggerFactory.getLogger(SavedAddresses.class);
-    private static final String NAME = "addresses";
+    private static final String FILE_NAME = "addresses";
     private static final String LISTEN = "listen";
     private static final String ADVERTISE = "advertise";
 
@@ -35,41 +34,48 @@ record SavedAddresses(Endpoint listen, List<String> advertised, boolean recalled
     }
 
     /**
-     * The addresses of a node: what was said now, else what was at the last start. What others were
-     * told of one place to listen at says nothing of another.
+     * Resolves a node's addresses: explicit options first, then the saved values. Saved advertised
+     * addresses apply only if the listen address is unchanged.
      *
-     * @param folder of the node's data
-     * @param listen null where nobody says
-     * @param advertised empty where nobody says
-     * @param usual where a node listens that never listened before
-     * @throws CommandFailure in a sentence, if what was kept cannot be read
+     * @param folder the node's data folder
+     * @param listen null if not specified
+     * @param advertised empty if not specified
+     * @param defaultListen the listen address for a first start
+     * @throws CommandFailure if the saved file cannot be read
      */
-    static SavedAddresses of(
-            Path folder, @Nullable Endpoint listen, List<String> advertised, Endpoint usual) {
-        Optional<SavedAddresses> before = read(folder);
-        Endpoint last = before.map(SavedAddresses::listen).orElse(usual);
-        Endpoint at = listen == null ? last : listen;
-        List<String> told =
-                before.filter(_ -> at.equals(last)).map(a -> a.advertised).orElse(List.of());
+    static SavedAddresses resolve(
+            Path folder,
+            @Nullable Endpoint listen,
+            List<String> advertised,
+            Endpoint defaultListen) {
+        Optional<SavedAddresses> saved = read(folder);
+        Endpoint previousListen = saved.map(SavedAddresses::listen).orElse(defaultListen);
+        Endpoint effectiveListen = listen == null ? previousListen : listen;
+        List<String> savedAdvertised =
+                saved.filter(_ -> effectiveListen.equals(previousListen))
+                        .map(a -> a.advertised)
+                        .orElse(List.of());
         return new SavedAddresses(
-                at, advertised.isEmpty() ? told : advertised, listen == null && before.isPresent());
+                effectiveListen,
+                advertised.isEmpty() ? savedAdvertised : advertised,
+                listen == null && saved.isPresent());
     }
 
-    /** Those of the last start; empty where there was none. */
+    /** Reads the addresses of the previous start; empty if there was none. */
     static Optional<SavedAddresses> read(Path folder) {
-        Path file = folder.resolve(NAME);
+        Path file = folder.resolve(FILE_NAME);
         if (!Files.exists(file)) {
             return Optional.empty();
         }
-        Properties lines = new Properties();
+        Properties properties = new Properties();
         try (Reader reader = Files.newBufferedReader(file)) {
-            lines.load(reader);
-            Endpoint listen = Endpoint.parse(lines.getProperty(LISTEN, ""));
-            List<String> told =
-                    Arrays.stream(lines.getProperty(ADVERTISE, "").split(","))
-                            .filter(one -> !one.isBlank())
+            properties.load(reader);
+            Endpoint listen = Endpoint.parse(properties.getProperty(LISTEN, ""));
+            List<String> savedAdvertised =
+                    Arrays.stream(properties.getProperty(ADVERTISE, "").split(","))
+                            .filter(address -> !address.isBlank())
                             .toList();
-            return Optional.of(new SavedAddresses(listen, told, true));
+            return Optional.of(new SavedAddresses(listen, savedAdvertised, true));
         } catch (IOException | IllegalArgumentException | TypeConversionException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -79,20 +85,20 @@ record SavedAddresses(Endpoint listen, List<String> advertised, boolean recalled
         }
     }
 
-    /** The same with the port that was picked. */
-    SavedAddresses at(int port) {
-        return new SavedAddresses(new Endpoint(listen.host(), port), advertised, recalled);
+    /** Returns a copy with the port that was actually bound. */
+    SavedAddresses withPort(int port) {
+        return new SavedAddresses(new Endpoint(listen.host(), port), advertised, restored);
     }
 
-    /** Keeps them for the next start; a node that cannot runs all the same. */
+    /** Saves the addresses for the next start. A failure is only logged. */
     void write(Path folder) {
         String text = LISTEN + "=" + listen + "\n";
-        String told = String.join(",", advertised);
-        String all = advertised.isEmpty() ? text : text + ADVERTISE + "=" + told + "\n";
+        String joined = String.join(",", advertised);
+        String content = advertised.isEmpty() ? text : text + ADVERTISE + "=" + joined + "\n";
         try {
-            AtomicFiles.write(folder.resolve(NAME), all.getBytes(StandardCharsets.UTF_8));
+            AtomicFiles.write(folder.resolve(FILE_NAME), content.getBytes(StandardCharsets.UTF_8));
         } catch (IOException e) {
-            LOG.warn("{} cannot be written: {}", folder.resolve(NAME), e.toString());
+            LOG.warn("{} cannot be written: {}", folder.resolve(FILE_NAME), e.toString());
         }
     }
 }

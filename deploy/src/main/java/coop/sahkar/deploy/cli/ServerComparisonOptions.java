@@ -27,21 +27,21 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /**
- * What {@code sahkar bench} takes to compare a pool with llama.cpp's own servers, all of them over
- * HTTP.
+ * The options and runner with which {@code sahkar bench} compares a pool with llama.cpp's own
+ * servers, all over HTTP.
  */
 final class ServerComparisonOptions {
-    /** llama-server has one model, whatever it is asked for. */
-    static final String ANY = "any";
+    /** llama-server serves its one model under any name. */
+    static final String ANY_MODEL = "any";
 
-    /** A few ask at once, beside one and beside all. */
-    private static final int FEW = 4;
+    /** The concurrency level measured between one session and all of them. */
+    private static final int MID_CONCURRENCY = 4;
 
-    /** Room for the template, and for questions beside shared instructions. */
-    private static final int MORE_TOKENS = 1024;
+    /** Context for the chat template and for the user message after a shared system prompt. */
+    private static final int EXTRA_CONTEXT_TOKENS = 1024;
 
-    /** A busy machine takes long for thousands of tokens. */
-    private static final Patience PATIENT =
+    /** No generation timeouts: a busy machine takes long for thousands of tokens. */
+    private static final Patience TIMEOUTS =
             new Patience(Duration.ofSeconds(30), Patience.FOREVER, Patience.FOREVER);
 
     @Option(
@@ -59,76 +59,92 @@ final class ServerComparisonOptions {
     private @Nullable Path rpcServer;
 
     /**
-     * What is asked of them.
+     * The benchmark's parameters.
      *
-     * @param promptTokens of the long prompt
-     * @param tokens of each answer
-     * @param sessions at once
-     * @param rounds of everything
+     * @param promptTokens the length of the long prompt
+     * @param tokens the length of each completion
+     * @param sessions the maximum number of concurrent sessions
+     * @param rounds how often everything is measured
      */
     record Workload(int promptTokens, int tokens, int sessions, int rounds) {}
 
-    boolean wanted() {
+    boolean enabled() {
         return llamaServer != null;
     }
 
-    /** Refuses what makes no sense, before anything is started. */
-    void check() {
+    /** Rejects invalid option combinations before anything is started. */
+    void validate() {
         if (rpcServer != null && llamaServer == null) {
             throw new CommandFailure(ExitCode.USAGE, "--rpc-server goes with --llama-server.");
         }
     }
 
-    /** Measures; what each of them did, by name. */
+    /** Runs the benchmark and returns the results by server name. */
     Map<String, HttpServerBench.Result> measure(
-            Path model, DemoPool.WorkerConfig crew, Workload questions, Consumer<String> steps)
+            Path model, DemoPool.WorkerConfig workers, Workload workload, Consumer<String> steps)
             throws InterruptedException {
         try (ResourceScope lifetime = new ResourceScope()) {
             DemoPool pool = lifetime.add(DemoPool.start(coop.sahkar.governance.Policy.DEFAULT));
-            pool.serve(SahkarHome.launcher(), model, crew, crew.workers(), steps);
-            HttpServerBench bench = new HttpServerBench(questions.promptTokens, questions.tokens);
+            pool.serve(SahkarHome.launcher(), model, workers, workers.workers(), steps);
+            HttpServerBench bench = new HttpServerBench(workload.promptTokens, workload.tokens);
             bench.add("pool", client(lifetime, pool), pool.modelId());
-            int chatTokens = questions.promptTokens + questions.tokens;
+            int chatTokens = workload.promptTokens + workload.tokens;
             bench.add(
                     "llama-server",
-                    llama(lifetime, model, crew, questions.sessions, chatTokens, List.of(), steps),
-                    ANY);
+                    startLlamaServer(
+                            lifetime,
+                            model,
+                            workers,
+                            workload.sessions,
+                            chatTokens,
+                            List.of(),
+                            steps),
+                    ANY_MODEL);
             if (rpcServer != null) {
-                List<String> far =
-                        lifetime.add(RpcServers.start(rpcServer, crew.workers(), crew.threads()))
+                List<String> rpcArguments =
+                        lifetime.add(
+                                        RpcServers.start(
+                                                rpcServer, workers.workers(), workers.threads()))
                                 .arguments();
                 bench.add(
                         "its RPC",
-                        llama(lifetime, model, crew, questions.sessions, chatTokens, far, steps),
-                        ANY);
+                        startLlamaServer(
+                                lifetime,
+                                model,
+                                workers,
+                                workload.sessions,
+                                chatTokens,
+                                rpcArguments,
+                                steps),
+                        ANY_MODEL);
             }
-            List<Integer> crowds =
+            List<Integer> concurrencies =
                     new ArrayList<>(
                             new TreeSet<>(
                                     List.of(
-                                            Math.min(FEW, questions.sessions),
-                                            questions.sessions)));
-            return bench.run(crowds, questions.rounds, steps);
+                                            Math.min(MID_CONCURRENCY, workload.sessions),
+                                            workload.sessions)));
+            return bench.run(concurrencies, workload.rounds, steps);
         } catch (DemoException | InferenceException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
     /**
-     * Starts the llama-server that was named, with as many threads as all workers or all cores.
+     * Starts llama-server with as many threads as all workers together, up to the number of cores.
      *
-     * @param chats that it answers at once
-     * @param chatTokens of each, without its template and a question
-     * @param more arguments
-     * @return asks it, for {@link #ANY} model
+     * @param chats the number of parallel slots
+     * @param chatTokens the context per slot, excluding the template and the user message
+     * @param extraArguments additional command-line arguments
+     * @return a client for it, to be used with {@link #ANY_MODEL}
      */
-    InferenceClient llama(
+    InferenceClient startLlamaServer(
             ResourceScope lifetime,
             Path model,
-            DemoPool.WorkerConfig crew,
+            DemoPool.WorkerConfig workers,
             int chats,
             int chatTokens,
-            List<String> more,
+            List<String> extraArguments,
             Consumer<String> steps)
             throws InterruptedException {
         if (llamaServer == null) {
@@ -136,14 +152,19 @@ final class ServerComparisonOptions {
         }
         steps.accept("starting " + llamaServer.getFileName());
         int cores = Runtime.getRuntime().availableProcessors();
-        int threads = Math.min(cores, crew.workers() * crew.threads());
+        int threads = Math.min(cores, workers.workers() * workers.threads());
         LlamaServer.Setup setup =
-                new LlamaServer.Setup(llamaServer, threads, chats, chatTokens + MORE_TOKENS, more);
+                new LlamaServer.Setup(
+                        llamaServer,
+                        threads,
+                        chats,
+                        chatTokens + EXTRA_CONTEXT_TOKENS,
+                        extraArguments);
         LlamaServer server = lifetime.add(LlamaServer.start(setup, model));
-        return client(lifetime, server.url(), "", ANY);
+        return client(lifetime, server.url(), "", ANY_MODEL);
     }
 
-    /** Asks a pool over HTTP, as any program does. */
+    /** Creates a client that calls the pool through its OpenAI HTTP API. */
     static InferenceClient client(ResourceScope lifetime, DemoPool pool) {
         String key = HostKey.read(pool.folder().resolve("coordinator")).orElse("");
         return client(lifetime, "http://" + pool.address(), key, pool.modelId());
@@ -155,7 +176,7 @@ final class ServerComparisonOptions {
                 OpenAiProvider.at(url + "/v1")
                         .offers(Offer.of(model))
                         .dataUse(DataUse.NO_TRAINING)
-                        .patience(PATIENT);
+                        .patience(TIMEOUTS);
         return lifetime.add(
                 InferenceClient.builder()
                         .providers((key.isEmpty() ? provider : provider.key(key)).build())
@@ -163,17 +184,17 @@ final class ServerComparisonOptions {
                         .build());
     }
 
-    /** For people. */
-    static String table(Map<String, HttpServerBench.Result> all) {
+    /** Formats the results as a table. */
+    static String table(Map<String, HttpServerBench.Result> results) {
         List<String> headings = new ArrayList<>(List.of(""));
-        headings.addAll(all.keySet());
+        headings.addAll(results.keySet());
         Table table = new Table(headings.toArray(String[]::new));
-        List<HttpServerBench.Result> figures = List.copyOf(all.values());
-        row(table, "first token, ms", figures, HttpServerBench.Result::firstTokenMillis);
-        row(table, "one answer, tokens/s", figures, HttpServerBench.Result::decode);
-        row(table, "long prompt, tokens/s", figures, HttpServerBench.Result::prefill);
+        List<HttpServerBench.Result> figures = List.copyOf(results.values());
+        addRow(table, "first token, ms", figures, HttpServerBench.Result::firstTokenMillis);
+        addRow(table, "one answer, tokens/s", figures, HttpServerBench.Result::decode);
+        addRow(table, "long prompt, tokens/s", figures, HttpServerBench.Result::prefill);
         for (int size : new TreeSet<>(figures.getFirst().crowds().keySet())) {
-            row(
+            addRow(
                     table,
                     size + " answers at once, tokens/s in all",
                     figures,
@@ -182,14 +203,14 @@ final class ServerComparisonOptions {
         return table.toString();
     }
 
-    private static void row(
+    private static void addRow(
             Table table,
-            String what,
+            String label,
             List<HttpServerBench.Result> figures,
-            java.util.function.ToDoubleFunction<HttpServerBench.Result> of) {
-        List<String> cells = new ArrayList<>(List.of(what));
-        figures.forEach(
-                one -> cells.add(String.format(Locale.ROOT, "%.1f", of.applyAsDouble(one))));
+            java.util.function.ToDoubleFunction<HttpServerBench.Result> metric) {
+        List<String> cells = new ArrayList<>(List.of(label));
+        figures.forEach(result ->
+                cells.add(String.format(Locale.ROOT, "%.1f", metric.applyAsDouble(result))));
         table.row(cells.toArray());
     }
 }

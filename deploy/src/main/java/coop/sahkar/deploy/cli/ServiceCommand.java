@@ -39,10 +39,9 @@ import picocli.CommandLine.Spec;
 final class ServiceCommand extends Subcommand {
     private static final Set<String> COMMANDS = Set.of("worker", "coordinator");
 
-    /** A service has so much longer to end than a worker takes to hand over its answers. */
-    private static final int TO_END_SECONDS = 60;
+    /** How much longer than the worker's drain timeout systemd waits for the service to stop. */
+    private static final int STOP_GRACE_SECONDS = 60;
 
-    /** What to do with it. */
     enum Action {
         INSTALL,
         SHOW,
@@ -88,13 +87,13 @@ final class ServiceCommand extends Subcommand {
     }
 
     private int install(ServiceUnit unit) throws InterruptedException {
-        int stopSeconds = drainSeconds(checked()) + TO_END_SECONDS;
-        Path file = folder().resolve(unit.name());
+        int stopSeconds = drainSeconds(parseWrappedOptions()) + STOP_GRACE_SECONDS;
+        Path file = unitDirectory().resolve(unit.name());
         try {
-            Files.createDirectories(folder());
+            Files.createDirectories(unitDirectory());
             Files.writeString(
                     file,
-                    unit.text(
+                    unit.render(
                             SahkarHome.launcher().toRealPath(),
                             Path.of(System.getProperty("java.home")),
                             Path.of("").toAbsolutePath(),
@@ -106,10 +105,10 @@ final class ServiceCommand extends Subcommand {
                     "%s cannot be written (%s).".formatted(file, FileErrors.reason(e)),
                     e);
         }
-        must("daemon-reload");
-        must("enable", "--quiet", unit.name());
-        must("restart", unit.name());
-        boolean lingers = !user || run(List.of("loginctl", "enable-linger")) == 0;
+        systemctlOrFail("daemon-reload");
+        systemctlOrFail("enable", "--quiet", unit.name());
+        systemctlOrFail("restart", unit.name());
+        boolean lingers = !user || execute(List.of("loginctl", "enable-linger")) == 0;
         out().println(
                         "The %s runs now, and %s."
                                 .formatted(
@@ -124,57 +123,63 @@ final class ServiceCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    /** A wrong option is told now, and not by a log. */
-    private CommandSpec checked() {
-        CommandLine its =
+    /**
+     * Parses the wrapped command's options so that mistakes are reported at install time, not in a
+     * log.
+     */
+    private CommandSpec parseWrappedOptions() {
+        CommandLine wrapped =
                 Objects.requireNonNull(
                         spec.commandLine().getParent().getSubcommands().get(command));
         try {
-            ParseResult all = its.parseArgs(options.toArray(String[]::new));
-            if (all.hasMatchedOption("--join")) {
+            ParseResult parsed = wrapped.parseArgs(options.toArray(String[]::new));
+            if (parsed.hasMatchedOption("--join")) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
                         "A token is good for one start: run 'sahkar %s --join FILE' once, end it, and install the service without --join."
                                 .formatted(command));
             }
-            return all.commandSpec();
-        } catch (ParameterException wrong) {
-            throw new CommandFailure(ExitCode.USAGE, String.valueOf(wrong.getMessage()), wrong);
+            return parsed.commandSpec();
+        } catch (ParameterException e) {
+            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
         }
     }
 
-    /** How long a worker with these options, and what the settings file adds, may take to leave. */
-    private static int drainSeconds(CommandSpec its) {
-        OptionSpec option = its.findOption("--drain-timeout");
+    /**
+     * The effective drain timeout from the options and the settings file; 0 if the command has
+     * none.
+     */
+    private static int drainSeconds(CommandSpec wrapped) {
+        OptionSpec option = wrapped.findOption("--drain-timeout");
         return option == null ? 0 : option.getValue();
     }
 
     private int remove(ServiceUnit unit) throws InterruptedException {
-        Path file = folder().resolve(unit.name());
+        Path file = unitDirectory().resolve(unit.name());
         if (!Files.exists(file)) {
             throw new CommandFailure(
                     ExitCode.FAILED, "No %s is installed as a service here.".formatted(command));
         }
         note("Ending the %s; it hands over what runs ...".formatted(command));
-        must("disable", "--quiet", "--now", unit.name());
+        systemctlOrFail("disable", "--quiet", "--now", unit.name());
         try {
             Files.delete(file);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        must("daemon-reload");
+        systemctlOrFail("daemon-reload");
         out().println("The %s is no service any more. Its data stays.".formatted(command));
         out().flush();
         return ExitCode.OK;
     }
 
-    private Path folder() {
+    private Path unitDirectory() {
         return user
                 ? XdgFolders.config(System.getenv()).resolveSibling("systemd").resolve("user")
                 : Path.of("/etc/systemd/system");
     }
 
-    private void must(String... arguments) throws InterruptedException {
+    private void systemctlOrFail(String... arguments) throws InterruptedException {
         if (systemctl(arguments) != 0) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -184,26 +189,26 @@ final class ServiceCommand extends Subcommand {
     }
 
     private int systemctl(String... arguments) throws InterruptedException {
-        List<String> line = new ArrayList<>(List.of("systemctl"));
+        List<String> commandLine = new ArrayList<>(List.of("systemctl"));
         if (user) {
-            line.add("--user");
+            commandLine.add("--user");
         }
-        line.addAll(List.of(arguments));
-        return run(line);
+        commandLine.addAll(List.of(arguments));
+        return execute(commandLine);
     }
 
-    private int run(List<String> line) throws InterruptedException {
+    private int execute(List<String> commandLine) throws InterruptedException {
         try {
-            Process process = new ProcessBuilder(line).redirectErrorStream(true).start();
+            Process process = new ProcessBuilder(commandLine).redirectErrorStream(true).start();
             process.getOutputStream().close();
-            String said =
+            String output =
                     new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-            said.lines().forEach(this::note);
-            return process.waitFor(); // systemd ends what takes too long
+            output.lines().forEach(this::note);
+            return process.waitFor(); // systemd enforces its own timeouts.
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "%s cannot be run (%s).".formatted(line.getFirst(), e.getMessage()),
+                    "%s cannot be run (%s).".formatted(commandLine.getFirst(), e.getMessage()),
                     e);
         }
     }

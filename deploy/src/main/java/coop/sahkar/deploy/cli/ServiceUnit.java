@@ -4,34 +4,35 @@ import java.nio.file.Path;
 import java.util.List;
 
 /**
- * A unit of systemd that runs a sahkar command from the start of the machine on.
+ * A systemd unit that runs a sahkar command at boot.
  *
  * @param command worker or coordinator
- * @param options of the command, as on its command line
+ * @param options the command-line options of that command
  */
 record ServiceUnit(String command, List<String> options) {
     ServiceUnit {
         options = List.copyOf(options);
     }
 
-    /** What systemd calls it. */
+    /** The unit's file name. */
     String name() {
         return "sahkar-" + command + ".service";
     }
 
     /**
-     * Its text.
+     * Renders the unit file.
      *
-     * @param launcher what runs sahkar
-     * @param javaHome the JDK it runs on
-     * @param folder where its options' paths begin
-     * @param target what the unit belongs to: that of the system, or of one user
-     * @param stopSeconds how long it may take to end
+     * @param launcher the sahkar launcher script
+     * @param javaHome the JDK to run on
+     * @param workingDirectory the directory that relative paths in the options resolve against
+     * @param target the {@code WantedBy} target, which differs for system and user services
+     * @param stopSeconds the stop timeout
      */
-    String text(Path launcher, Path javaHome, Path folder, String target, int stopSeconds) {
-        StringBuilder line =
-                new StringBuilder(quoted(launcher.toString())).append(' ').append(command);
-        options.forEach(option -> line.append(' ').append(quoted(option)));
+    String render(
+            Path launcher, Path javaHome, Path workingDirectory, String target, int stopSeconds) {
+        StringBuilder execStart =
+                new StringBuilder(quote(launcher.toString())).append(' ').append(command);
+        options.forEach(option -> execStart.append(' ').append(quote(option)));
         return """
         # Written by 'sahkar service install %1$s', which writes it anew each time.
         [Unit]
@@ -59,22 +60,22 @@ record ServiceUnit(String command, List<String> options) {
         """
                 .formatted(
                         command,
-                        line,
+                        execStart,
                         ExitCode.USAGE,
                         stopSeconds,
                         command.equals("worker")
                                 ? "# Whoever uses this machine goes first.\nNice=10\n"
                                 : "",
                         target,
-                        folder.toString().replace("%", "%%"),
-                        quoted("JAVA_HOME=" + javaHome),
+                        workingDirectory.toString().replace("%", "%%"),
+                        quote("JAVA_HOME=" + javaHome),
                         ExitCode.REMOVED);
     }
 
-    /** As systemd reads a word: what it would replace stands for itself. */
-    static String quoted(String word) {
+    /** Quotes an argument for systemd, escaping specifiers and variable references. */
+    static String quote(String argument) {
         return '"'
-                + word.replace("\\", "\\\\")
+                + argument.replace("\\", "\\\\")
                         .replace("\"", "\\\"")
                         .replace("%", "%%")
                         .replace("$", "$$")

@@ -29,57 +29,64 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
 /**
- * Options that are not on the command line: from the environment ({@code SAHKAR_WORKER_MEMORY},
- * {@code SAHKAR_MEMORY}), else from the settings file ({@code worker.memory}, {@code memory}), else
- * built in. The name with the command goes before the one without.
+ * Supplies defaults for options that are not on the command line: from the environment ({@code
+ * SAHKAR_WORKER_MEMORY}, {@code SAHKAR_MEMORY}), then the settings file ({@code worker.memory},
+ * {@code memory}), then the built-in default. A command-specific name takes precedence over the
+ * general one.
  */
 final class Settings implements IDefaultValueProvider {
     private static final String PREFIX = "SAHKAR_";
     private static final Set<String> NOT_SETTINGS = Set.of("help", "version", "config");
 
-    /** A value in quotes, with a comment behind it perhaps. */
+    /** A quoted value with an optional trailing comment. */
     private static final Pattern QUOTED = Pattern.compile("([\"'])([^\"']*)\\1(?:\\s+#.*)?");
 
-    /** A value without quotes, and a comment behind it. */
-    private static final Pattern REMARKED = Pattern.compile("([^\"'#]*?)\\s+#.*");
+    /** An unquoted value with a trailing comment. */
+    private static final Pattern WITH_COMMENT = Pattern.compile("([^\"'#]*?)\\s+#.*");
 
-    /** What was set, and where, in words. */
-    private record Setting(String key, String value, String place) {}
+    /** A setting and a human-readable description of where it was set. */
+    private record Setting(String key, String value, String source) {}
 
     private final Map<String, Setting> environment = new TreeMap<>();
 
-    /** By the names that the environment has for them. */
+    /** The file's settings, keyed by their environment variable names. */
     private final Map<String, Setting> file = new TreeMap<>();
 
-    private final List<String> doubts;
+    private final List<String> warnings;
 
-    private Settings(Map<String, String> environment, Path path, SettingsFile lines) {
-        doubts = lines.doubts.stream().map(doubt -> "In %s %s".formatted(path, doubt)).toList();
+    private Settings(Map<String, String> environment, Path path, SettingsFile properties) {
+        warnings =
+                properties.warnings.stream()
+                        .map(warning -> "In %s %s".formatted(path, warning))
+                        .toList();
         environment.forEach((key, value) -> {
             if (key.startsWith(PREFIX)) {
-                String place = key + " in the environment";
-                this.environment.put(key, new Setting(key, unquoted(value), place));
+                String source = key + " in the environment";
+                this.environment.put(key, new Setting(key, unquote(value), source));
             }
         });
-        for (String key : lines.stringPropertyNames()) {
-            if (!isRemark(key)) {
-                String value = plain(lines.getProperty(key));
-                file.put(variable(key), new Setting(key, value, "%s in %s".formatted(key, path)));
+        for (String key : properties.stringPropertyNames()) {
+            if (!isComment(key)) {
+                String value = parseFileValue(properties.getProperty(key));
+                file.put(
+                        toVariableName(key),
+                        new Setting(key, value, "%s in %s".formatted(key, path)));
             }
         }
     }
 
     /**
-     * Reads the settings file: the one after {@code --config}, else the one {@code SAHKAR_CONFIG}
-     * names, else {@code ~/.config/sahkar/config.properties} if it is there.
+     * Reads the environment and the settings file: the one given by {@code --config}, otherwise by
+     * {@code SAHKAR_CONFIG}, otherwise {@code ~/.config/sahkar/config.properties} if it exists.
      *
-     * @throws CommandFailure if a named file cannot be read
+     * @throws CommandFailure if the file cannot be read
      */
     static Settings read(String[] args, Map<String, String> environment) {
-        Optional<Path> named = named(args, environment);
-        Path path = named.orElse(XdgFolders.config(environment).resolve("config.properties"));
+        Optional<Path> explicitPath = explicitPath(args, environment);
+        Path path =
+                explicitPath.orElse(XdgFolders.config(environment).resolve("config.properties"));
         SettingsFile properties = new SettingsFile();
-        if (named.isPresent() || Files.exists(path)) {
+        if (explicitPath.isPresent() || Files.exists(path)) {
             try {
                 properties.load(new StringReader(TextFile.read(path)));
             } catch (IOException | IllegalArgumentException e) {
@@ -93,28 +100,31 @@ final class Settings implements IDefaultValueProvider {
         return new Settings(environment, path, properties);
     }
 
-    /** In other programs' files a semicolon begins a comment. */
-    private static boolean isRemark(Object key) {
+    /** Treats a leading semicolon as a comment, as INI files do. */
+    private static boolean isComment(Object key) {
         return key.toString().startsWith(";");
     }
 
-    /** Of two lines that set the same the last one counts, whichever was meant. */
+    /**
+     * Properties that record a warning when two lines set the same option differently; the last
+     * line wins.
+     */
     private static final class SettingsFile extends Properties {
         private static final long serialVersionUID = 1;
 
-        private final ArrayList<String> doubts = new ArrayList<>();
+        private final ArrayList<String> warnings = new ArrayList<>();
 
         @Override
         public synchronized @Nullable Object put(Object key, Object value) {
-            String variable = variable(key.toString());
-            for (String before : isRemark(key) ? Set.<String>of() : stringPropertyNames()) {
-                if (variable(before).equals(variable)) {
-                    String other = plain(String.valueOf(remove(before)));
-                    String now = plain(value.toString());
-                    if (!now.equals(other)) {
-                        doubts.add(
+            String variable = toVariableName(key.toString());
+            for (String existingKey : isComment(key) ? Set.<String>of() : stringPropertyNames()) {
+                if (toVariableName(existingKey).equals(variable)) {
+                    String oldValue = parseFileValue(String.valueOf(remove(existingKey)));
+                    String newValue = parseFileValue(value.toString());
+                    if (!newValue.equals(oldValue)) {
+                        warnings.add(
                                 "%s is set twice, to %s and to %s; the latter counts."
-                                        .formatted(key, other, now));
+                                        .formatted(key, oldValue, newValue));
                     }
                 }
             }
@@ -122,18 +132,18 @@ final class Settings implements IDefaultValueProvider {
         }
     }
 
-    /** What in the file may not be meant so, in sentences. */
-    List<String> doubts() {
-        return doubts;
+    /** Warnings about probable mistakes in the file. */
+    List<String> warnings() {
+        return warnings;
     }
 
     /**
-     * Checks that the file sets nothing that no command knows.
+     * Checks that every setting in the file is an option of some command.
      *
-     * @param root gives all commands
-     * @throws CommandFailure which names what is unknown
+     * @param root supplies the full command tree
+     * @throws CommandFailure naming the unknown setting
      */
-    void refuseUnknown(Supplier<CommandLine> root) {
+    void rejectUnknown(Supplier<CommandLine> root) {
         if (file.isEmpty()) {
             return;
         }
@@ -141,66 +151,70 @@ final class Settings implements IDefaultValueProvider {
         Map<String, String> known = new TreeMap<>();
         for (CommandLine command : root.get().getSubcommands().values()) {
             for (OptionSpec option : command.getCommandSpec().options()) {
-                for (String name : names(option)) {
+                for (String name : longNames(option)) {
                     String specific = command.getCommandName() + "." + name;
-                    known.put(variable(name), name);
-                    known.put(variable(specific), specific);
+                    known.put(toVariableName(name), name);
+                    known.put(toVariableName(specific), specific);
                 }
             }
         }
-        file.forEach((variable, set) -> {
+        file.forEach((variable, setting) -> {
             if (!known.containsKey(variable)) {
-                boolean section = commands.contains(set.key().replaceAll("[\\[\\]]", ""));
-                String guess =
-                        UsageErrors.nearest(section ? "" : set.key(), known.values().stream())
+                boolean section = commands.contains(setting.key().replaceAll("[\\[\\]]", ""));
+                String hint =
+                        UsageErrors.nearest(section ? "" : setting.key(), known.values().stream())
                                 .map("did you mean '%s'?"::formatted)
                                 .orElse(
                                         "write an option's long name, alone or after a command: 'memory=8G' or 'worker.memory=8G'.");
                 throw new CommandFailure(
                         ExitCode.USAGE,
-                        "The setting %s is no option; %s".formatted(set.place(), guess));
+                        "The setting %s is no option; %s".formatted(setting.source(), hint));
             }
         });
     }
 
     @Override
     public @Nullable String defaultValue(ArgSpec argument) {
-        return find(argument).map(set -> XdgFolders.atHome(set.value())).orElse(null);
+        return find(argument).map(setting -> XdgFolders.expandHome(setting.value())).orElse(null);
     }
 
-    /** Where an option was set, in words; empty if neither environment nor file does. */
-    Optional<String> place(ArgSpec argument) {
-        return find(argument).map(Setting::place);
+    /** Describes where an option was set; empty if neither the environment nor the file sets it. */
+    Optional<String> sourceOf(ArgSpec argument) {
+        return find(argument).map(Setting::source);
     }
 
-    /** An empty one stands for what is built in. */
+    /** A blank value selects the built-in default. */
     private Optional<Setting> find(ArgSpec argument) {
         if (!(argument instanceof OptionSpec option)
-                || !Collections.disjoint(names(option), NOT_SETTINGS)) {
+                || !Collections.disjoint(longNames(option), NOT_SETTINGS)) {
             return Optional.empty();
         }
         List<String> keys =
-                Stream.of(command(option.command()), "")
-                        .flatMap(of -> names(option).stream().map(name -> variable(of + name)))
+                Stream.of(keyPrefix(option.command()), "")
+                        .flatMap(prefix ->
+                                longNames(option).stream()
+                                        .map(name -> toVariableName(prefix + name)))
                         .toList();
         return Stream.of(environment, file)
-                .flatMap(set -> keys.stream().map(set::get))
+                .flatMap(setting -> keys.stream().map(setting::get))
                 .filter(Objects::nonNull)
                 .findFirst()
-                .filter(set -> !set.value().isBlank());
+                .filter(setting -> !setting.value().isBlank());
     }
 
-    /** What stands before the settings of a command, and before those of its own commands. */
-    private static String command(@Nullable CommandSpec command) {
-        CommandSpec above = command == null ? null : command.parent();
-        if (command == null || above == null) {
+    /**
+     * The settings key prefix of a command; nested commands use that of their top-level command.
+     */
+    private static String keyPrefix(@Nullable CommandSpec command) {
+        CommandSpec parent = command == null ? null : command.parent();
+        if (command == null || parent == null) {
             return "";
         }
-        return above.parent() == null ? command.name() + "." : command(above);
+        return parent.parent() == null ? command.name() + "." : keyPrefix(parent);
     }
 
-    /** Its long names, the longest first. */
-    private static List<String> names(OptionSpec option) {
+    /** The option's long names without dashes, longest first. */
+    private static List<String> longNames(OptionSpec option) {
         return Arrays.stream(option.names())
                 .filter(name -> name.startsWith("--"))
                 .map(name -> name.substring(2))
@@ -208,36 +222,38 @@ final class Settings implements IDefaultValueProvider {
                 .toList();
     }
 
-    /** What the environment calls a setting, however a file writes it. */
-    private static String variable(String key) {
+    /** Normalizes any spelling of a settings key to its environment variable name. */
+    private static String toVariableName(String key) {
         String name = key.replaceFirst("^-+", "").replaceAll("[-.]", "_").toUpperCase(Locale.ROOT);
         return name.startsWith(PREFIX) ? name : PREFIX + name;
     }
 
-    /** A value as it is meant: people put quotes around one, and comments behind it. */
-    private static String plain(String written) {
-        String value = written.strip();
+    /** Strips surrounding quotes and a trailing comment. */
+    private static String parseFileValue(String raw) {
+        String value = raw.strip();
         Matcher quoted = QUOTED.matcher(value);
-        Matcher remarked = REMARKED.matcher(value);
-        return quoted.matches() ? quoted.group(2) : remarked.matches() ? remarked.group(1) : value;
+        Matcher commented = WITH_COMMENT.matcher(value);
+        return quoted.matches()
+                ? quoted.group(2)
+                : commented.matches() ? commented.group(1) : value;
     }
 
-    /** Files of variables, such as Docker's, hand on the quotes around a value. */
-    private static String unquoted(String written) {
-        String value = written.strip();
+    /** Strips surrounding quotes, which env files such as Docker's pass through literally. */
+    private static String unquote(String raw) {
+        String value = raw.strip();
         return value.matches("\"[^\"]*\"|'[^']*'") ? value.substring(1, value.length() - 1) : value;
     }
 
-    private static Optional<Path> named(String[] args, Map<String, String> environment) {
+    private static Optional<Path> explicitPath(String[] args, Map<String, String> environment) {
         for (int i = 0; i < args.length; i++) {
             if (args[i].startsWith("--config=")) {
-                return Optional.of(XdgFolders.path(args[i].substring("--config=".length())));
+                return Optional.of(XdgFolders.parsePath(args[i].substring("--config=".length())));
             }
             if (args[i].equals("--config") && i + 1 < args.length) {
-                return Optional.of(XdgFolders.path(args[i + 1]));
+                return Optional.of(XdgFolders.parsePath(args[i + 1]));
             }
         }
-        return Optional.ofNullable(environment.get("SAHKAR_CONFIG")).map(XdgFolders::path);
+        return Optional.ofNullable(environment.get("SAHKAR_CONFIG")).map(XdgFolders::parsePath);
     }
 
     @Override

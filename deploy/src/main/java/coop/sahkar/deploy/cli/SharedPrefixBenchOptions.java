@@ -16,57 +16,58 @@ import java.util.Map;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
-/** What {@code sahkar bench --shared} takes. */
+/** The option and runner of {@code sahkar bench --shared}, the shared prefix benchmark. */
 final class SharedPrefixBenchOptions {
-    /** The first has instructions that nobody knows yet. */
+    /** The first chat finds the system prompt uncached. */
     private static final int CHATS = 10;
 
     @Option(
             names = "--shared",
             description =
                     "Instead of one answer, measure ten chats whose instructions of --prompt tokens are the same: time to the first token, beside chats without instructions.")
-    private boolean wanted;
+    private boolean enabled;
 
-    boolean wanted() {
-        return wanted;
+    boolean enabled() {
+        return enabled;
     }
 
-    /** Measures; what each of them did, by name. */
+    /** Runs the benchmark and returns the results by server name. */
     Map<String, Result> measure(
             Path model,
-            DemoPool.WorkerConfig crew,
+            DemoPool.WorkerConfig workers,
             int sharedTokens,
-            ServerComparisonOptions others,
+            ServerComparisonOptions comparison,
             Consumer<String> steps)
             throws InterruptedException {
         try (ResourceScope lifetime = new ResourceScope()) {
             DemoPool pool = lifetime.add(DemoPool.start(coop.sahkar.governance.Policy.DEFAULT));
-            pool.serve(SahkarHome.launcher(), model, crew, crew.workers(), steps);
+            pool.serve(SahkarHome.launcher(), model, workers, workers.workers(), steps);
             List<String> names = new ArrayList<>(List.of("pool"));
             List<MultiTurnBench> servers = new ArrayList<>();
             servers.add(
                     new MultiTurnBench(
                             ServerComparisonOptions.client(lifetime, pool), pool.modelId()));
-            if (others.wanted()) {
+            if (comparison.enabled()) {
                 InferenceClient llama =
-                        others.llama(lifetime, model, crew, 1, sharedTokens, List.of(), steps);
+                        comparison.startLlamaServer(
+                                lifetime, model, workers, 1, sharedTokens, List.of(), steps);
                 names.add("llama-server");
-                servers.add(new MultiTurnBench(llama, ServerComparisonOptions.ANY));
+                servers.add(new MultiTurnBench(llama, ServerComparisonOptions.ANY_MODEL));
             }
             steps.accept("measuring chats that begin alike");
             List<Result> figures = new SharedPrefixBench(servers).run(sharedTokens, CHATS);
-            Map<String, Result> named = new LinkedHashMap<>();
-            names.forEach(name -> named.put(name, figures.get(named.size())));
-            return named;
+            Map<String, Result> byName = new LinkedHashMap<>();
+            names.forEach(name -> byName.put(name, figures.get(byName.size())));
+            return byName;
         } catch (DemoException | InferenceException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    /** For people. */
-    static String table(Map<String, Result> all) {
+    /** Formats the results for the terminal. */
+    static String table(Map<String, Result> results) {
         StringBuilder text = new StringBuilder();
-        all.forEach((name, figures) ->
+        results.forEach((name, figures) ->
                 text.append(
                         """
                         %s, chats of %d tokens, %d of them not computed again
@@ -81,7 +82,7 @@ final class SharedPrefixBenchOptions {
                                         figures.aloneMillis(),
                                         figures.firstMillis(),
                                         figures.laterMillis(),
-                                        figures.times())));
+                                        figures.slowdown())));
         return text.toString();
     }
 }

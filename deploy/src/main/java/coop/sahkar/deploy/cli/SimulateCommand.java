@@ -35,7 +35,7 @@ import picocli.CommandLine.Option;
         })
 final class SimulateCommand extends Subcommand {
     private static final Pattern SEEDS = Pattern.compile("(-?\\d{1,18})(?:\\.\\.(-?\\d{1,18}))?");
-    private static final double MOST_HOURS = 1000;
+    private static final double MAX_HOURS = 1000;
 
     @Option(
             names = "--seeds",
@@ -100,9 +100,9 @@ final class SimulateCommand extends Subcommand {
     }
 
     private boolean run(long seed) {
-        Consumer<String> reader = trace ? line -> out().println(line) : _ -> {};
+        Consumer<String> traceSink = trace ? line -> out().println(line) : _ -> {};
         try {
-            SimulationReport report = Simulation.run(scenario(seed), reader);
+            SimulationReport report = Simulation.run(scenario(seed), traceSink);
             out().println(report.text());
             return true;
         } catch (SimulationFailure failure) {
@@ -123,16 +123,19 @@ final class SimulateCommand extends Subcommand {
         if (!sized) {
             return sessions
                     ? Scenario.rough(seed)
-                    : kept ? Scenario.kept(seed) : Scenario.small(seed);
+                    : kept ? Scenario.withoutPublishers(seed) : Scenario.small(seed);
         }
-        double length = hours == null ? 1 : hours;
-        if (!(length > 0 && length <= MOST_HOURS)) {
+        double simulatedHours = hours == null ? 1 : hours;
+        if (!(simulatedHours > 0 && simulatedHours <= MAX_HOURS)) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "--hours takes a number above 0, at most " + MOST_HOURS + ".");
+                    ExitCode.USAGE, "--hours takes a number above 0, at most " + MAX_HOURS + ".");
         }
         try {
             return Scenario.sized(
-                    seed, workers == null ? 100 : workers, models == null ? 5 : models, length);
+                    seed,
+                    workers == null ? 100 : workers,
+                    models == null ? 5 : models,
+                    simulatedHours);
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--" + e.getMessage());
         }

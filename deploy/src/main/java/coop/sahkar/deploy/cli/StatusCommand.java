@@ -22,12 +22,12 @@ import picocli.CommandLine.Mixin;
 final class StatusCommand extends Subcommand {
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
 
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Override
     public Integer call() {
         PoolStatus status = PoolCalls.status(pool.addresses(), pool.transport());
-        form.print(out(), () -> StatusFields.of(status), () -> StatusReport.tables(status));
+        output.print(out(), () -> StatusFields.of(status), () -> StatusReport.tables(status));
         return ExitCode.OK;
     }
 }

@@ -20,13 +20,12 @@ import java.util.List;
 import java.util.Locale;
 import java.util.function.ToLongFunction;
 
-/** A pool's status as tables for people. */
+/** Formats a pool's status as human-readable tables. */
 final class StatusReport {
-    /** Ways between workers that are shown; programs get them all. */
-    private static final int MOST_LINKS = 24;
+    /** The maximum number of latency rows; the JSON output has all of them. */
+    private static final int MAX_LINKS = 24;
 
-    /** Repairs that are shown. */
-    private static final int MOST_REPAIRS = 10;
+    private static final int MAX_REPAIRS = 10;
 
     private StatusReport() {}
 
@@ -44,12 +43,12 @@ final class StatusReport {
                                 status.getWaiting()));
         text.append('\n').append(workers(status));
         text.append('\n').append(models(status));
-        text.append(resting(status)).append(links(status)).append(repairs(status));
+        text.append(prefixCache(status)).append(links(status)).append(repairs(status));
         text.append(audits(status));
         return text.toString();
     }
 
-    /** The workers, and what audits found of them. */
+    /** Formats the worker table and the audit results. */
     static String workersAndAudits(PoolStatus status) {
         return workers(status) + audits(status);
     }
@@ -81,23 +80,28 @@ final class StatusReport {
                                 .formatted(worker.getHello().getWorkerId(), worker.getExcluded()));
             }
             if (worker.getShardsCount() + worker.getAssignedCount() == 0) {
-                row(table, worker, "-", "-", "idle");
+                addRow(table, worker, "-", "-", "idle");
             }
             for (AssignedShard shard : worker.getAssignedList()) {
-                if (!reported(worker, shard)) {
-                    String model = name(shard.getModelId());
-                    row(table, worker, model, blocks(shard.getSpan()), "assigned");
+                if (!isReported(worker, shard)) {
+                    String model = modelName(shard.getModelId());
+                    addRow(table, worker, model, layers(shard.getSpan()), "assigned");
                 }
             }
             for (ShardReport shard : worker.getShardsList()) {
-                row(table, worker, name(shard.getModelId()), blocks(shard.getSpan()), state(shard));
+                addRow(
+                        table,
+                        worker,
+                        modelName(shard.getModelId()),
+                        layers(shard.getSpan()),
+                        state(shard));
                 failures.append(problems(worker.getHello().getWorkerId(), shard));
             }
         }
         return table + failures.toString();
     }
 
-    /** What keeps a shard, or the draft model beside it, from its work; a line each. */
+    /** Formats the failures of a shard and of its draft model, one per line. */
     private static String problems(String workerId, ShardReport shard) {
         String failure =
                 shard.getFailure().isEmpty()
@@ -109,41 +113,41 @@ final class StatusReport {
                         : "%s has no draft model for %s: %s\n"
                                 .formatted(
                                         workerId,
-                                        name(shard.getModelId()),
+                                        modelName(shard.getModelId()),
                                         shard.getDraftProblem());
         return failure + draft;
     }
 
-    private static boolean reported(WorkerStatus worker, AssignedShard assigned) {
+    private static boolean isReported(WorkerStatus worker, AssignedShard assigned) {
         return worker.getShardsList().stream()
                 .anyMatch(shard ->
                         shard.getModelId().equals(assigned.getModelId())
                                 && shard.getSpan().equals(assigned.getSpan()));
     }
 
-    private static void row(
-            Table table, WorkerStatus worker, String model, String blocks, String state) {
+    private static void addRow(
+            Table table, WorkerStatus worker, String model, String layers, String state) {
         var hello = worker.getHello();
         table.row(
                 hello.getWorkerId(),
                 hello.getEndpoint(),
-                HumanFormat.bytes(WorkerListing.lentBytes(worker)),
+                HumanFormat.bytes(WorkerListing.contributedBytes(worker)),
                 hello.getThreads(),
-                worker.getPresent() || worker.getLeaving() ? "now" : seen(worker),
-                reached(worker),
+                worker.getPresent() || worker.getLeaving() ? "now" : lastSeen(worker),
+                reachability(worker),
                 model,
-                blocks,
-                standing(worker, state));
+                layers,
+                workerState(worker, state));
     }
 
-    private static String standing(WorkerStatus worker, String state) {
+    private static String workerState(WorkerStatus worker, String state) {
         if (!worker.getExcluded().isEmpty()) {
             return "excluded";
         }
         return worker.getLeaving() ? "leaving" : worker.getPresent() ? state : "absent";
     }
 
-    private static String reached(WorkerStatus worker) {
+    private static String reachability(WorkerStatus worker) {
         return switch (worker.getReach()) {
             case REACH_STATE_DIRECT -> "directly";
             case REACH_STATE_TESTING -> "being tried";
@@ -153,10 +157,10 @@ final class StatusReport {
         };
     }
 
-    private static String seen(WorkerStatus worker) {
+    private static String lastSeen(WorkerStatus worker) {
         return worker.getSilentMillis() == 0
                 ? "not since start"
-                : HumanFormat.ago(worker.getSilentMillis()) + " ago";
+                : HumanFormat.duration(worker.getSilentMillis()) + " ago";
     }
 
     private static String models(PoolStatus status) {
@@ -164,50 +168,54 @@ final class StatusReport {
             return "No models yet; publish one with 'sahkar publish FILE.gguf'.\n";
         }
         Table table = new Table("MODEL", "BLOCKS", "MISSING", "STATE");
-        StringBuilder why = new StringBuilder();
+        StringBuilder explanations = new StringBuilder();
         for (ModelCoverage model : status.getModelsList()) {
             List<Span> missing =
                     model.getMissingList().stream()
                             .map(span -> new Span(span.getFirst(), span.getEnd()))
                             .toList();
             boolean ready = missing.isEmpty() && model.getExplanation().isEmpty();
-            String served = model.getFault().isEmpty() ? "ready" : "failing";
+            String servingState = model.getFault().isEmpty() ? "ready" : "failing";
             table.row(
-                    name(model.getModelId()),
+                    modelName(model.getModelId()),
                     model.getBlockCount(),
                     HumanFormat.blocks(missing),
-                    ready ? served : "not ready");
+                    ready ? servingState : "not ready");
             if (!model.getExplanation().isEmpty()) {
-                why.append(name(model.getModelId()))
+                explanations
+                        .append(modelName(model.getModelId()))
                         .append(": ")
                         .append(model.getExplanation())
                         .append('\n');
             }
             if (!model.getFault().isEmpty()) {
-                why.append(
+                explanations.append(
                         "%s failed on every route: %s\n"
-                                .formatted(name(model.getModelId()), model.getFault()));
+                                .formatted(modelName(model.getModelId()), model.getFault()));
             }
         }
-        return table + (why.isEmpty() ? "" : "\n" + why);
+        return table + (explanations.isEmpty() ? "" : "\n" + explanations);
     }
 
-    private static String resting(PoolStatus status) {
-        long kept = sum(status, ShardReport::getResting);
+    private static String prefixCache(PoolStatus status) {
+        long entries = sum(status, ShardReport::getResting);
         long reused = sum(status, ShardReport::getRowsReused);
-        return kept + reused == 0
+        return entries + reused == 0
                 ? ""
                 : "\nfinished chats: stages keep %d with %d positions, %d were not computed again\n"
-                        .formatted(kept, sum(status, ShardReport::getRestingCells), reused);
+                        .formatted(entries, sum(status, ShardReport::getRestingCells), reused);
     }
 
     private static String links(PoolStatus status) {
         Table table = new Table("FROM", "TO", "ONE WAY");
         int count = 0;
         for (WorkerStatus worker : status.getWorkersList()) {
-            for (PeerLatency way : worker.getLatenciesList()) {
-                if (++count <= MOST_LINKS) {
-                    table.row(worker.getHello().getWorkerId(), way.getWorkerId(), micros(way));
+            for (PeerLatency latency : worker.getLatenciesList()) {
+                if (++count <= MAX_LINKS) {
+                    table.row(
+                            worker.getHello().getWorkerId(),
+                            latency.getWorkerId(),
+                            formatLatency(latency));
                 }
             }
         }
@@ -215,16 +223,16 @@ final class StatusReport {
             return "";
         }
         String more =
-                count > MOST_LINKS
-                        ? "and %d more; --json has all\n".formatted(count - MOST_LINKS)
+                count > MAX_LINKS
+                        ? "and %d more; --json has all\n".formatted(count - MAX_LINKS)
                         : "";
         return "\n" + table + more;
     }
 
-    private static String micros(PeerLatency way) {
-        return way.getMicros() == 0
+    private static String formatLatency(PeerLatency latency) {
+        return latency.getMicros() == 0
                 ? "not reached"
-                : String.format(Locale.ROOT, "%.2f ms", way.getMicros() / 1_000.0);
+                : String.format(Locale.ROOT, "%.2f ms", latency.getMicros() / 1_000.0);
     }
 
     private static String repairs(PoolStatus status) {
@@ -234,10 +242,10 @@ final class StatusReport {
         }
         Table table = new Table("REPAIR", "MODEL", "LOST", "STATE", "WHY");
         for (RepairStatus repair :
-                repairs.getLastList().subList(0, Math.min(MOST_REPAIRS, repairs.getLastCount()))) {
+                repairs.getLastList().subList(0, Math.min(MAX_REPAIRS, repairs.getLastCount()))) {
             table.row(
-                    HumanFormat.ago(repair.getAgoMillis()) + " ago",
-                    name(repair.getModelId()),
+                    HumanFormat.duration(repair.getAgoMillis()) + " ago",
+                    modelName(repair.getModelId()),
                     String.join(", ", repair.getLostWorkersList()),
                     StatusFields.state(repair),
                     repair.getCause());
@@ -257,33 +265,33 @@ final class StatusReport {
                 + table;
     }
 
-    private static long sum(PoolStatus status, ToLongFunction<ShardReport> what) {
+    private static long sum(PoolStatus status, ToLongFunction<ShardReport> metric) {
         return status.getWorkersList().stream()
                 .flatMap(worker -> worker.getShardsList().stream())
-                .mapToLong(what)
+                .mapToLong(metric)
                 .sum();
     }
 
-    private static String blocks(SpanMessage span) {
+    private static String layers(SpanMessage span) {
         return HumanFormat.blocks(new Span(span.getFirst(), span.getEnd()));
     }
 
     private static String state(ShardReport shard) {
-        boolean partly =
+        boolean fetching =
                 shard.getState() == ShardState.SHARD_STATE_FETCHING && shard.getBytesTotal() > 0;
         String percent =
-                partly
+                fetching
                         ? " %d %%".formatted(100 * shard.getBytesDone() / shard.getBytesTotal())
                         : "";
         String draft =
                 shard.getDraftModel().isEmpty()
                         ? ""
-                        : ", draft model " + name(shard.getDraftModel());
+                        : ", draft model " + modelName(shard.getDraftModel());
         return StatusFields.state(shard) + percent + draft;
     }
 
-    /** People say the name; the digest only tells two of one name apart. */
-    static String name(String modelId) {
+    /** Strips the digest, which only distinguishes models with the same name, from a model id. */
+    static String modelName(String modelId) {
         int at = modelId.indexOf('@');
         return at < 0 ? modelId : modelId.substring(0, at);
     }

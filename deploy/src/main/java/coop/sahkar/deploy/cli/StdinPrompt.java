@@ -4,19 +4,19 @@ import coop.sahkar.proto.Limits;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 
-/** What is piped into a command. */
+/** Reads a prompt from stdin. */
 final class StdinPrompt {
-    /** It is read up to here; the pool refuses more anyway. */
+    /** The pool rejects longer prompts anyway. */
     private static final int MAX_BYTES = Limits.MAX_PROMPT_BYTES;
 
     private StdinPrompt() {}
 
     /**
-     * All of it, as it is.
+     * Reads all of stdin verbatim.
      *
-     * @throws CommandFailure if there is nothing but blanks, or too much
+     * @throws CommandFailure if the input is blank or too long
      */
-    static String text() throws IOException {
+    static String read() throws IOException {
         byte[] bytes = System.in.readNBytes(MAX_BYTES + 1);
         if (bytes.length > MAX_BYTES) {
             throw new CommandFailure(

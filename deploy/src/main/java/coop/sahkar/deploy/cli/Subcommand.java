@@ -9,7 +9,7 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Spec;
 
-/** What every command takes and has. */
+/** The base class of all subcommands: common options and output streams. */
 @Command
 abstract class Subcommand implements Callable<Integer> {
     @Spec private CommandSpec spec = CommandSpec.create();
@@ -18,7 +18,7 @@ abstract class Subcommand implements Callable<Integer> {
             names = {"-h", "--help"},
             usageHelp = true,
             description = "Show this help and exit.")
-    @SuppressWarnings("UnusedVariable") // picocli looks at it
+    @SuppressWarnings("UnusedVariable") // Read by picocli.
     private boolean help;
 
     @Option(
@@ -26,22 +26,22 @@ abstract class Subcommand implements Callable<Integer> {
             paramLabel = "FILE",
             description =
                     "Read settings from this file instead of ~/.config/sahkar/config.properties.")
-    @SuppressWarnings("UnusedVariable") // Settings has read it before the options are parsed
+    @SuppressWarnings("UnusedVariable") // Read by Settings before the options are parsed.
     private @Nullable Path config;
 
     @Option(
             names = {"-v", "--verbose"},
             description = "Say more on stderr: -v what happens, -vv everything.")
-    void verbose(boolean[] times) {
-        Logging.verbosity(times.length);
+    void verbose(boolean[] flags) {
+        Logging.setVerbosity(flags.length);
     }
 
-    /** Where results go. */
+    /** The stream for results (stdout). */
     PrintWriter out() {
         return spec.commandLine().getOut();
     }
 
-    /** Where everything else goes; a line at a time. */
+    /** Prints a progress or status line on stderr. */
     void note(String line) {
         spec.commandLine().getErr().println(line);
         spec.commandLine().getErr().flush();

@@ -6,16 +6,16 @@ import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 
 /**
- * A span of time.
+ * A duration given on the command line.
  *
  * @param millis 0 or more
  */
 record TimeSpan(long millis) {
-    /** Reads {@code 30s}, {@code 10m}, {@code 12h}, {@code 7d} or {@code 7 days}. */
+    /** Parses {@code 30s}, {@code 10m}, {@code 12h}, {@code 7d} or {@code 7 days}. */
     static final class Converter implements ITypeConverter<TimeSpan> {
         @Override
         public TimeSpan convert(String text) {
-            OptionalLong millis = SettingParser.millis(text);
+            OptionalLong millis = SettingParser.parseMillis(text);
             if (millis.isEmpty()) {
                 throw new TypeConversionException(
                         "'" + text + "' is not a span of time such as 30s, 10m, 12h or 7d");
@@ -24,24 +24,24 @@ record TimeSpan(long millis) {
         }
     }
 
-    /** The same as whole seconds, which a plain number is, too. */
+    /** Parses a duration as whole seconds, rounded up; a plain number means seconds. */
     static final class Seconds implements ITypeConverter<Integer> {
         @Override
         public Integer convert(String text) {
-            return count(text, 1_000);
+            return toUnits(text, 1_000);
         }
     }
 
-    /** The same as whole minutes, which a plain number is, too. */
+    /** Parses a duration as whole minutes, rounded up; a plain number means minutes. */
     static final class Minutes implements ITypeConverter<Integer> {
         @Override
         public Integer convert(String text) {
-            return count(text, 60_000);
+            return toUnits(text, 60_000);
         }
     }
 
-    private static int count(String text, long unitMillis) {
-        OptionalLong number = SettingParser.number(text);
+    private static int toUnits(String text, long unitMillis) {
+        OptionalLong number = SettingParser.parseLong(text);
         long count =
                 number.isPresent()
                         ? number.getAsLong()

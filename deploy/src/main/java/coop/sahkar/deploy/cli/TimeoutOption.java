@@ -3,7 +3,7 @@ package coop.sahkar.deploy.cli;
 import coop.sahkar.proto.time.Time;
 import picocli.CommandLine.Option;
 
-/** The option that stretches a node's failure detectors. */
+/** The {@code --timeout-factor} option, which scales a node's failure detection timeouts. */
 final class TimeoutOption {
     @Option(
             names = "--timeout-factor",
@@ -16,7 +16,7 @@ final class TimeoutOption {
     private int factor = 1;
 
     /**
-     * The system clock with this factor.
+     * Returns the system clock with this timeout factor.
      *
      * @throws CommandFailure if the factor is out of range
      */

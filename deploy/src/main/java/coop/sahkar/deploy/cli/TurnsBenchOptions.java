@@ -12,47 +12,47 @@ import java.util.Locale;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
-/** What {@code sahkar bench --turns} takes. */
+/** The option and runner of {@code sahkar bench --turns}, the prefix cache benchmark. */
 final class TurnsBenchOptions {
     @Option(
             names = "--turns",
             description =
                     "Instead of one answer, measure the second turn of a chat whose first message has about --prompt tokens (the bundled model has room for 512 in all), in a pool whose workers keep finished chats, and in one whose workers do not: time to the first token, as the asker sees it.")
-    private boolean wanted;
+    private boolean enabled;
 
-    /** Starts a pool's workers with the model that is measured. */
+    /** Starts a pool's workers with the model under test. */
     @FunctionalInterface
     interface PoolSetup {
-        /** Returns when they serve it. */
+        /** Returns once the model is served. */
         void serve(DemoPool pool) throws IOException, InterruptedException;
     }
 
     /**
-     * Second turns in one pool.
+     * The second turns measured in one pool.
      *
-     * @param same how many said the same when they were asked for once more, with nothing resting
+     * @param identical how many produced the same text when repeated without a cached prefix
      */
-    private record Result(List<MultiTurnBench.Turn> turns, long same) {}
+    private record Result(List<MultiTurnBench.Turn> turns, long identical) {}
 
-    boolean wanted() {
-        return wanted;
+    boolean enabled() {
+        return enabled;
     }
 
     /**
-     * Measures; says it for people.
+     * Runs the benchmark and returns the report.
      *
-     * @param name of the model
-     * @param promptTokens of each first message, about
+     * @param name the model's name
+     * @param promptTokens the approximate length of each first message
      */
     static String measure(
-            String name, PoolSetup serving, int promptTokens, int rounds, Consumer<String> steps)
+            String name, PoolSetup setup, int promptTokens, int rounds, Consumer<String> steps)
             throws IOException, InterruptedException {
-        Policy forgetful = Policy.DEFAULT.withRestingSessions(0);
-        Result anew = turns(forgetful, serving, promptTokens, rounds, steps);
-        Result rested = turns(Policy.DEFAULT, serving, promptTokens, rounds, steps);
-        MultiTurnBench.Turn last = rested.turns().getLast();
-        double anewMillis = MultiTurnBench.medianMillis(anew.turns());
-        double restedMillis = MultiTurnBench.medianMillis(rested.turns());
+        Policy noCache = Policy.DEFAULT.withPrefixCacheMillis(0);
+        Result uncached = runTurns(noCache, setup, promptTokens, rounds, steps);
+        Result cached = runTurns(Policy.DEFAULT, setup, promptTokens, rounds, steps);
+        MultiTurnBench.Turn last = cached.turns().getLast();
+        double uncachedMillis = MultiTurnBench.medianMillis(uncached.turns());
+        double cachedMillis = MultiTurnBench.medianMillis(cached.turns());
         return String.format(
                 Locale.ROOT,
                 """
@@ -66,30 +66,30 @@ final class TurnsBenchOptions {
                 name,
                 last.promptTokens(),
                 last.cachedTokens(),
-                restedMillis,
-                anewMillis,
-                anewMillis / restedMillis,
-                rested.same(),
+                cachedMillis,
+                uncachedMillis,
+                uncachedMillis / cachedMillis,
+                cached.identical(),
                 rounds);
     }
 
-    /** Second turns in a pool of their own; as many before only warm it up. */
-    private static Result turns(
-            Policy policy, PoolSetup serving, int promptTokens, int rounds, Consumer<String> steps)
+    /** Measures second turns in a new pool, after an equal number of warm-up rounds. */
+    private static Result runTurns(
+            Policy policy, PoolSetup setup, int promptTokens, int rounds, Consumer<String> steps)
             throws IOException, InterruptedException {
         try (ResourceScope lifetime = new ResourceScope()) {
             DemoPool pool = lifetime.add(DemoPool.start(policy));
-            serving.serve(pool);
+            setup.serve(pool);
             InferenceClient client = lifetime.add(pool.client());
             steps.accept("measuring second turns");
             MultiTurnBench bench = new MultiTurnBench(client, pool.modelId());
             List<MultiTurnBench.Turn> all = bench.run(promptTokens, 2 * rounds);
             List<MultiTurnBench.Turn> turns = all.subList(rounds, all.size());
-            long same =
+            long identical =
                     turns.stream()
                             .filter(turn -> bench.turn(turn.chat()).text().equals(turn.text()))
                             .count();
-            return new Result(turns, same);
+            return new Result(turns, identical);
         } catch (DemoException | InferenceException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }

@@ -16,7 +16,7 @@ import picocli.CommandLine.Mixin;
         description = {
             "Show what accounts use: requests and tokens of this minute and of today (UTC), as the coordinator that leads counts them for the limits.",
             "",
-            OperatorOptions.BY_WHAT_RIGHT,
+            OperatorOptions.AUTH_HELP,
             "Any other key shows what its own account uses.",
             ""
         },
@@ -29,12 +29,12 @@ import picocli.CommandLine.Mixin;
 final class UsageCommand extends Subcommand {
     @Mixin private OperatorOptions operator = new OperatorOptions();
 
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Override
     public Integer call() {
         UsageReply reply =
-                operator.askUntil(
+                operator.callUntil(
                         stub -> stub.usage(UsageRequest.getDefaultInstance()),
                         UsageReply::getLeads);
         if (!reply.getLeads()) {
@@ -43,7 +43,7 @@ final class UsageCommand extends Subcommand {
                     "None of these coordinators leads; name the others too, with --coordinator.");
         }
         List<AccountUsage> accounts = reply.getAccountsList();
-        form.print(
+        output.print(
                 out(),
                 () -> accounts.stream().map(UsageCommand::fields).toList(),
                 () -> accounts.isEmpty() ? "Nothing was used today." : table(accounts));
@@ -54,25 +54,25 @@ final class UsageCommand extends Subcommand {
         Table table =
                 new Table(
                         "ACCOUNT", "TIER", "REQUESTS/MIN", "TOKENS/MIN", "TOKENS TODAY", "RUNNING");
-        accounts.forEach(used ->
+        accounts.forEach(usage ->
                 table.row(
-                        used.getAccount(),
-                        used.getTier(),
-                        used.getRequestsThisMinute(),
-                        used.getTokensThisMinute(),
-                        used.getTokensToday(),
-                        used.getSessions()));
+                        usage.getAccount(),
+                        usage.getTier(),
+                        usage.getRequestsThisMinute(),
+                        usage.getTokensThisMinute(),
+                        usage.getTokensToday(),
+                        usage.getSessions()));
         return table;
     }
 
-    private static Map<String, Object> fields(AccountUsage used) {
+    private static Map<String, Object> fields(AccountUsage usage) {
         Map<String, Object> fields = new LinkedHashMap<>();
-        fields.put("account", used.getAccount());
-        fields.put("tier", used.getTier());
-        fields.put("requests_this_minute", used.getRequestsThisMinute());
-        fields.put("tokens_this_minute", used.getTokensThisMinute());
-        fields.put("tokens_today", used.getTokensToday());
-        fields.put("sessions", used.getSessions());
+        fields.put("account", usage.getAccount());
+        fields.put("tier", usage.getTier());
+        fields.put("requests_this_minute", usage.getRequestsThisMinute());
+        fields.put("tokens_this_minute", usage.getTokensThisMinute());
+        fields.put("tokens_today", usage.getTokensToday());
+        fields.put("sessions", usage.getSessions());
         return fields;
     }
 }

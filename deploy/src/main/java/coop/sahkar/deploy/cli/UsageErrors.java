@@ -14,34 +14,35 @@ import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.UnmatchedArgumentException;
 
-/** Says what is wrong with a command line, and which word was probably meant. */
+/** Builds error messages for invalid command lines, with "did you mean" suggestions. */
 final class UsageErrors {
-    /** A word may differ from what was meant in one letter of so many. */
-    private static final int LETTERS_PER_MISTAKE = 3;
+    /** A suggestion may differ from the input by one edit per this many letters. */
+    private static final int LETTERS_PER_TYPO = 3;
 
     private UsageErrors() {}
 
-    /** The sentence for whoever typed it. */
-    static String sentence(ParameterException wrong, List<String> args) {
-        CommandLine command = wrong.getCommandLine();
+    /** Builds the message for a parse error. */
+    static String message(ParameterException error, List<String> args) {
+        CommandLine command = error.getCommandLine();
         String name = command.getCommandSpec().qualifiedName(" ");
-        String more = "'%s --help' lists what it takes.".formatted(name);
-        if (wrong instanceof UnmatchedArgumentException unmatched) {
-            return unmatched(unmatched.getUnmatched().getFirst(), command, name, more);
+        String helpHint = "'%s --help' lists what it takes.".formatted(name);
+        if (error instanceof UnmatchedArgumentException unmatched) {
+            return unmatchedMessage(unmatched.getUnmatched().getFirst(), command, name, helpHint);
         }
-        if (wrong instanceof MissingParameterException missing) {
-            Optional<String> deeds = deeds(missing.getMissing().getFirst());
-            if (deeds.isPresent()) {
-                return "Say what '%s' is to do: %s.".formatted(name, deeds.get());
+        if (error instanceof MissingParameterException missing) {
+            Optional<String> actions = actions(missing.getMissing().getFirst());
+            if (actions.isPresent()) {
+                return "Say what '%s' is to do: %s.".formatted(name, actions.get());
             }
         }
-        Optional<ArgSpec> argument = Optional.ofNullable(wrong.getArgSpec());
-        Optional<String> deeds = argument.flatMap(UsageErrors::deeds);
-        if (deeds.isPresent()) {
-            return "'%s' cannot '%s'; it takes %s.".formatted(name, wrong.getValue(), deeds.get());
+        Optional<ArgSpec> argument = Optional.ofNullable(error.getArgSpec());
+        Optional<String> actions = argument.flatMap(UsageErrors::actions);
+        if (actions.isPresent()) {
+            return "'%s' cannot '%s'; it takes %s."
+                    .formatted(name, error.getValue(), actions.get());
         }
-        String said =
-                String.valueOf(wrong.getMessage())
+        String text =
+                String.valueOf(error.getMessage())
                         .replaceFirst("is not an? (int|long)$", "is no whole number")
                         .replaceFirst("is not a (double|float)$", "is no number")
                         .replaceFirst(
@@ -49,92 +50,102 @@ final class UsageErrors {
                                 "Invalid value for option $1: '$3' is not $2")
                         .replaceFirst(
                                 "expected one of \\[(.*)] .*? but was (.*)", "$2 is none of $1");
-        String place = argument.flatMap(one -> place(one, command, args)).orElse("");
-        return said.contains("--help")
-                ? said
-                : "%s%s%nTry '%s --help'.".formatted(said, place, name);
+        String source =
+                argument.flatMap(candidate -> valueSource(candidate, command, args)).orElse("");
+        return text.contains("--help")
+                ? text
+                : "%s%s%nTry '%s --help'.".formatted(text, source, name);
     }
 
-    /** Where a value comes from that nobody typed, or people would look for it in what they did. */
-    private static Optional<String> place(
+    /**
+     * Names the environment variable or settings file that supplied a value, if it was not on the
+     * command line.
+     */
+    private static Optional<String> valueSource(
             ArgSpec argument, CommandLine command, List<String> args) {
         boolean typed =
                 argument instanceof OptionSpec option
                         && Arrays.stream(option.names())
                                 .anyMatch(name -> args.stream().anyMatch(a -> a.startsWith(name)));
         return !typed && command.getDefaultValueProvider() instanceof Settings settings
-                ? settings.place(argument).map(" (%s)"::formatted)
+                ? settings.sourceOf(argument).map(" (%s)"::formatted)
                 : Optional.empty();
     }
 
-    private static String unmatched(String word, CommandLine command, String name, String more) {
+    private static String unmatchedMessage(
+            String word, CommandLine command, String name, String helpHint) {
         if (!word.startsWith("-")) {
             Collection<String> commands = command.getSubcommands().keySet();
-            String known = commands.isEmpty() ? "takes no '%s'" : "has no command '%s'";
-            String guess = guess(word, commands.stream(), name + " ");
-            return "'%s' %s; %s%s".formatted(name, known.formatted(word), guess, more);
+            String template = commands.isEmpty() ? "takes no '%s'" : "has no command '%s'";
+            String suggestion = suggestion(word, commands.stream(), name + " ");
+            return "'%s' %s; %s%s".formatted(name, template.formatted(word), suggestion, helpHint);
         }
         String option = word.replaceFirst("=.*", "");
         Stream<String> options =
                 command.getCommandSpec().options().stream()
-                        .filter(one -> !one.hidden())
+                        .filter(candidate -> !candidate.hidden())
                         .map(OptionSpec::longestName);
-        String guess = guess(option, options, "");
-        boolean early = guess.isEmpty() && command.getParent() == null;
-        return early
+        String suggestion = suggestion(option, options, "");
+        boolean beforeCommand = suggestion.isEmpty() && command.getParent() == null;
+        return beforeCommand
                 ? "%s stands before the command; write it behind: '%s COMMAND %s'."
                         .formatted(option, name, option)
-                : "'%s' has no option %s; %s%s".formatted(name, option, guess, more);
+                : "'%s' has no option %s; %s%s".formatted(name, option, suggestion, helpHint);
     }
 
-    private static String guess(String typed, Stream<String> known, String before) {
+    private static String suggestion(String typed, Stream<String> known, String prefix) {
         return nearest(typed, known)
-                .map(one -> "did you mean '%s%s'? ".formatted(before, one))
+                .map(candidate -> "did you mean '%s%s'? ".formatted(prefix, candidate))
                 .orElse("");
     }
 
-    /** The one that a word begins, or that it is but for a slip or two. */
+    /** The closest known word that starts with the input or differs from it by a few typos. */
     static Optional<String> nearest(String typed, Stream<String> known) {
         String word = typed.toLowerCase(Locale.ROOT);
         int letters = word.replace("-", "").length();
-        return known.filter(one -> slips(word, one) <= letters / LETTERS_PER_MISTAKE)
-                .min(Comparator.comparingInt(one -> slips(word, one)));
+        return known.filter(
+                        candidate -> editDistance(word, candidate) <= letters / LETTERS_PER_TYPO)
+                .min(Comparator.comparingInt(candidate -> editDistance(word, candidate)));
     }
 
-    /** Letters that are lacking, too many, wrong, or in the other order. */
-    private static int slips(String typed, String meant) {
-        if (typed.length() >= LETTERS_PER_MISTAKE && meant.startsWith(typed)) {
+    /**
+     * The edit distance, counting insertions, deletions, substitutions and transpositions; 0 if the
+     * input is a long enough prefix.
+     */
+    private static int editDistance(String typed, String candidate) {
+        if (typed.length() >= LETTERS_PER_TYPO && candidate.startsWith(typed)) {
             return 0;
         }
-        int[][] least = new int[typed.length() + 1][meant.length() + 1];
+        int[][] distance = new int[typed.length() + 1][candidate.length() + 1];
         for (int i = 0; i <= typed.length(); i++) {
-            for (int j = 0; j <= meant.length(); j++) {
+            for (int j = 0; j <= candidate.length(); j++) {
                 if (i == 0 || j == 0) {
-                    least[i][j] = i + j;
+                    distance[i][j] = i + j;
                     continue;
                 }
-                int same = typed.charAt(i - 1) == meant.charAt(j - 1) ? 0 : 1;
-                int one = Math.min(least[i - 1][j], least[i][j - 1]) + 1;
-                least[i][j] = Math.min(one, least[i - 1][j - 1] + same);
+                int substitutionCost = typed.charAt(i - 1) == candidate.charAt(j - 1) ? 0 : 1;
+                int insertOrDelete = Math.min(distance[i - 1][j], distance[i][j - 1]) + 1;
+                distance[i][j] =
+                        Math.min(insertOrDelete, distance[i - 1][j - 1] + substitutionCost);
                 if (i > 1
                         && j > 1
-                        && typed.charAt(i - 1) == meant.charAt(j - 2)
-                        && typed.charAt(i - 2) == meant.charAt(j - 1)) {
-                    least[i][j] = Math.min(least[i][j], least[i - 2][j - 2] + 1);
+                        && typed.charAt(i - 1) == candidate.charAt(j - 2)
+                        && typed.charAt(i - 2) == candidate.charAt(j - 1)) {
+                    distance[i][j] = Math.min(distance[i][j], distance[i - 2][j - 2] + 1);
                 }
             }
         }
-        return least[typed.length()][meant.length()];
+        return distance[typed.length()][candidate.length()];
     }
 
-    /** What a command can do, where its first word says that: {@code list, create or revoke}. */
-    private static Optional<String> deeds(ArgSpec argument) {
+    /** Lists the values of a positional enum argument, such as {@code list, create or revoke}. */
+    private static Optional<String> actions(ArgSpec argument) {
         if (!argument.isPositional() || !argument.type().isEnum()) {
             return Optional.empty();
         }
         List<String> all =
                 Arrays.stream(argument.type().getEnumConstants())
-                        .map(one -> one.toString().toLowerCase(Locale.ROOT))
+                        .map(candidate -> candidate.toString().toLowerCase(Locale.ROOT))
                         .toList();
         return Optional.of(
                 String.join(", ", all.subList(0, all.size() - 1)) + " or " + all.getLast());

@@ -13,11 +13,11 @@ import picocli.CommandLine.Mixin;
         description = {"Print the versions of sahkar, its wire protocol and Java.", ""},
         footer = {"", "Example:", "  sahkar version"})
 final class VersionCommand extends Subcommand {
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Override
     public Integer call() {
-        form.print(
+        output.print(
                 out(),
                 () ->
                         Json.object(
@@ -42,7 +42,7 @@ final class VersionCommand extends Subcommand {
                                 System.getProperty("os.arch")));
     }
 
-    /** The same for {@code sahkar --version}. */
+    /** Provides the same text for {@code sahkar --version}. */
     static final class VersionProvider implements IVersionProvider {
         @Override
         public String[] getVersion() {
@@ -50,7 +50,7 @@ final class VersionCommand extends Subcommand {
         }
     }
 
-    /** The version this jar was built as. */
+    /** The version from this jar's manifest. */
     static String software() {
         return Optional.ofNullable(VersionCommand.class.getPackage().getImplementationVersion())
                 .orElse("unpackaged");

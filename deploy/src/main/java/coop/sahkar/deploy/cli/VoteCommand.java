@@ -38,7 +38,6 @@ import picocli.CommandLine.Parameters;
             "  sahkar policy set votes.members_decide=on          the operator hands the policy to the members"
         })
 final class VoteCommand extends Subcommand {
-    /** What to do. */
     enum Action {
         LIST,
         SHOW,
@@ -62,16 +61,16 @@ final class VoteCommand extends Subcommand {
             paramLabel = "WHAT",
             description =
                     "propose: settings as they are to become, NAME=VALUE, all or none; show, yes, no: the proposal's id.")
-    private List<String> what = List.of();
+    private List<String> arguments = List.of();
 
     @Option(
             names = "--why",
             paramLabel = "WORDS",
             defaultValue = "",
             description = "propose: what speaks for it, in a sentence or two.")
-    private String why = "";
+    private String reason = "";
 
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Override
     public Integer call() {
@@ -86,59 +85,62 @@ final class VoteCommand extends Subcommand {
     }
 
     private void propose() {
-        if (what.isEmpty() || why.isBlank()) {
+        if (arguments.isEmpty() || reason.isBlank()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Say what to change and why: sahkar vote propose --why 'WORDS' NAME=VALUE; 'sahkar policy' lists what there is.");
         }
         ProposeRequest request =
                 ProposeRequest.newBuilder()
-                        .setWhy(why)
-                        .addAllChanges(what.stream().map(PolicyCommand::setting).toList())
+                        .setWhy(reason)
+                        .addAllChanges(arguments.stream().map(PolicyCommand::parseSetting).toList())
                         .build();
-        ProposalMessage made = member.ask(stub -> stub.propose(request));
-        form.print(out(), () -> fields(made), made::getId);
+        ProposalMessage proposal = member.call(stub -> stub.propose(request));
+        output.print(out(), () -> fields(proposal), proposal::getId);
         note(
                 "The %d members can vote until %s: sahkar vote yes %s"
                         .formatted(
-                                made.getMembers(),
-                                HumanFormat.moment(made.getClosesAtMillis()),
-                                made.getId()));
+                                proposal.getMembers(),
+                                HumanFormat.timestamp(proposal.getClosesAtMillis()),
+                                proposal.getId()));
     }
 
-    /** The id of the one proposal that was named. */
-    private String named() {
-        if (what.size() != 1) {
+    /** Returns the proposal id from the arguments, which must hold exactly one. */
+    private String proposalId() {
+        if (arguments.size() != 1) {
             throw new CommandFailure(
                     ExitCode.USAGE, "Name one proposal; 'sahkar vote' lists them.");
         }
-        return what.getFirst();
+        return arguments.getFirst();
     }
 
     private void vote(boolean inFavour) {
         VoteRequest request =
-                VoteRequest.newBuilder().setProposalId(named()).setInFavour(inFavour).build();
-        ProposalMessage now = member.ask(stub -> stub.vote(request));
-        form.print(out(), () -> fields(now), () -> "%s: %s".formatted(now.getId(), votes(now)));
+                VoteRequest.newBuilder().setProposalId(proposalId()).setInFavour(inFavour).build();
+        ProposalMessage updated = member.call(stub -> stub.vote(request));
+        output.print(
+                out(),
+                () -> fields(updated),
+                () -> "%s: %s".formatted(updated.getId(), formatTally(updated)));
     }
 
     private List<ProposalMessage> proposals() {
-        return member.ask(stub -> stub.listProposals(ListProposalsRequest.getDefaultInstance()))
+        return member.call(stub -> stub.listProposals(ListProposalsRequest.getDefaultInstance()))
                 .getProposalsList();
     }
 
     private void show() {
-        String id = named();
+        String id = proposalId();
         ProposalMessage proposal =
                 proposals().stream()
-                        .filter(one -> one.getId().equals(id))
+                        .filter(candidate -> candidate.getId().equals(id))
                         .findFirst()
                         .orElseThrow(() ->
                                 new CommandFailure(
                                         ExitCode.FAILED,
                                         "There is no proposal %s; 'sahkar vote' lists them."
                                                 .formatted(id)));
-        form.print(out(), () -> fields(proposal), () -> text(proposal));
+        output.print(out(), () -> fields(proposal), () -> text(proposal));
     }
 
     private static String text(ProposalMessage proposal) {
@@ -148,7 +150,7 @@ final class VoteCommand extends Subcommand {
                         .collect(Collectors.joining());
         String until =
                 proposal.getOutcome().equals("open")
-                        ? " until " + HumanFormat.moment(proposal.getClosesAtMillis())
+                        ? " until " + HumanFormat.timestamp(proposal.getClosesAtMillis())
                         : "";
         return "%s by %s: %s%n%s%s%s: %s"
                 .formatted(
@@ -158,17 +160,17 @@ final class VoteCommand extends Subcommand {
                         changes,
                         proposal.getOutcome().replace('_', ' '),
                         until,
-                        votes(proposal));
+                        formatTally(proposal));
     }
 
-    private static String votes(ProposalMessage proposal) {
+    private static String formatTally(ProposalMessage proposal) {
         return "%d for it, %d against, of %d members."
                 .formatted(proposal.getYes(), proposal.getNo(), proposal.getMembers());
     }
 
     private void list() {
         List<ProposalMessage> proposals = proposals();
-        form.print(
+        output.print(
                 out(),
                 () -> proposals.stream().map(VoteCommand::fields).toList(),
                 () ->
@@ -185,7 +187,7 @@ final class VoteCommand extends Subcommand {
                     proposal.getId(),
                     proposal.getAuthor(),
                     proposal.getOutcome().replace('_', ' '),
-                    HumanFormat.moment(proposal.getClosesAtMillis()),
+                    HumanFormat.timestamp(proposal.getClosesAtMillis()),
                     proposal.getYes(),
                     proposal.getNo(),
                     proposal.getMembers(),
@@ -211,8 +213,8 @@ final class VoteCommand extends Subcommand {
         fields.put("author", proposal.getAuthor());
         fields.put("why", proposal.getWhy());
         fields.put("changes", changes);
-        fields.put("opened_at", HumanFormat.moment(proposal.getOpenedAtMillis()));
-        fields.put("closes_at", HumanFormat.moment(proposal.getClosesAtMillis()));
+        fields.put("opened_at", HumanFormat.timestamp(proposal.getOpenedAtMillis()));
+        fields.put("closes_at", HumanFormat.timestamp(proposal.getClosesAtMillis()));
         fields.put("outcome", proposal.getOutcome());
         fields.put("yes", proposal.getYes());
         fields.put("no", proposal.getNo());

@@ -4,8 +4,8 @@ import java.util.Optional;
 
 /** Decides when a waiting command prints what it waits for: on a change, and periodically. */
 final class WaitReport {
-    /** Most waits end sooner, and print nothing. */
-    static final long FIRST_MILLIS = 2_000;
+    /** Most waits end within this delay and print nothing. */
+    static final long INITIAL_DELAY_MILLIS = 2_000;
 
     static final long REPEAT_MILLIS = 30_000;
 
@@ -13,16 +13,16 @@ final class WaitReport {
     private long lastMillis;
 
     /**
-     * Returns the line to print now, if any.
+     * Returns the line to print, if one is due.
      *
-     * @param reason what the command waits for; a change of its percentages alone is no change
-     * @param elapsedMillis since the wait began
+     * @param reason what the command waits for; a change in percentages alone is ignored
+     * @param elapsedMillis the time since the wait began
      */
     Optional<String> line(String reason, long elapsedMillis) {
         String withoutProgress = reason.replaceAll(" \\(\\d+ %\\)", "");
         boolean due =
                 !withoutProgress.equals(lastReason) || elapsedMillis - lastMillis >= REPEAT_MILLIS;
-        if (elapsedMillis < FIRST_MILLIS || !due) {
+        if (elapsedMillis < INITIAL_DELAY_MILLIS || !due) {
             return Optional.empty();
         }
         lastReason = withoutProgress;

@@ -182,84 +182,100 @@ final class WorkerCommand extends Subcommand {
         if (drainSeconds < 0) {
             throw new CommandFailure(ExitCode.USAGE, "--drain-timeout takes seconds, 0 or more");
         }
-        JoinToken joining = token.token();
-        NodeMembership member = NodeMembership.in(data.place("worker"));
+        JoinToken joinToken = token.token();
+        NodeMembership membership = NodeMembership.load(data.path("worker"));
         Time time = timeouts.time();
-        pool.at(data.named());
-        SavedAddresses addresses = listen.recall(data.place("worker"));
-        boolean encrypted = joining != null || member.present();
-        pool.checkNamed(encrypted, "join it with a token, --join FILE");
+        pool.withDataFolder(data.explicitFolder());
+        SavedAddresses addresses = listen.resolveWithSaved(data.path("worker"));
+        boolean encrypted = joinToken != null || membership.hasCertificate();
+        pool.requireTlsForHttps(encrypted, "join it with a token, --join FILE");
         expose.check(addresses, encrypted);
         expose.check(metrics == null ? List.of() : List.of(metrics));
         if (exitWithParent) {
             ParentMonitor.start();
         }
-        WorkerOptions options = options(coordinators(joining, member), joining);
-        note(beginning(joining, member));
-        Logging.alsoTo(data.folder("logs"), "worker");
-        WorkerConsole screen = new WorkerConsole(encrypted, this::note);
+        WorkerOptions options = options(coordinators(joinToken, membership), joinToken);
+        note(startMessage(joinToken, membership));
+        Logging.addLogFile(data.createFolder("logs"), "worker");
+        WorkerConsole console = new WorkerConsole(encrypted, this::note);
         try (ResourceScope lifetime = new ResourceScope()) {
-            WorkerNode node = lifetime.add(WorkerNode.start(options, screen, time));
-            addresses.write(data.place("worker"));
+            WorkerNode node = lifetime.add(WorkerNode.start(options, console, time));
+            addresses.write(data.path("worker"));
             node.metricsUrl().ifPresent(url -> note("Metrics at " + url));
-            WorkerShutdown departure = new WorkerShutdown(node, drainSeconds, this::note);
-            departure.listen(exitWithParent);
-            screen.watch(node, departure);
+            WorkerShutdown shutdown = new WorkerShutdown(node, drainSeconds, this::note);
+            shutdown.installSignalHandlers(exitWithParent);
+            console.pollUntilShutdown(node, shutdown);
         } catch (WorkerException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
         return ExitCode.OK;
     }
 
-    /** A token is not spent on a co-operative that the worker belongs to. */
-    static String beginning(@Nullable JoinToken joining, NodeMembership member) {
-        if (joining == null) {
+    /**
+     * The first status line; mentions that the token is not used if the worker has already joined
+     * its co-operative.
+     */
+    static String startMessage(@Nullable JoinToken joinToken, NodeMembership membership) {
+        if (joinToken == null) {
             return "worker: starting ...";
         }
-        return member.credentials()
-                .filter(own -> joining.isFor(own.authority()))
-                .map(own ->
+        return membership
+                .credentials()
+                .filter(credentials -> joinToken.isFor(credentials.authority()))
+                .map(credentials ->
                         "worker: starting; it has joined %s already, so the token is not used ..."
-                                .formatted(own.name().coop()))
+                                .formatted(credentials.name().coop()))
                 .orElse("worker: joining the co-operative, and starting ...");
     }
 
-    /** Those that were named, else those that are known from the last time or from joining. */
-    private List<String> coordinators(@Nullable JoinToken joining, NodeMembership member) {
-        KnownCoordinators known = KnownCoordinators.in(data.place("worker"));
-        if (pool.unnamed() && joining == null && !known.all().isEmpty()) {
+    /**
+     * The coordinators from the command line, otherwise those known from the last run or from
+     * joining.
+     */
+    private List<String> coordinators(@Nullable JoinToken joinToken, NodeMembership membership) {
+        KnownCoordinators known = KnownCoordinators.load(data.path("worker"));
+        if (pool.usesDefaultAddresses() && joinToken == null && !known.all().isEmpty()) {
             return known.all();
         }
-        List<String> joined = joining != null ? joining.coordinators() : member.coordinators();
-        return pool.unnamed() && !joined.isEmpty()
+        List<String> joined =
+                joinToken != null ? joinToken.coordinators() : membership.coordinators();
+        return pool.usesDefaultAddresses() && !joined.isEmpty()
                 ? joined
-                : known.with(pool.addresses().stream().map(CoordinatorAddress::toString).toList());
+                : known.mergeWith(
+                        pool.addresses().stream().map(CoordinatorAddress::toString).toList());
     }
 
-    private WorkerOptions options(List<String> coordinators, @Nullable JoinToken joining) {
+    private WorkerOptions options(List<String> coordinators, @Nullable JoinToken joinToken) {
         Machine machine = Machine.read();
-        boolean cards = gpu.asked() && gpu.mostLayers() > 0 && Machine.mayHaveCards();
-        ResourceOffer lent =
+        boolean mayHaveGpus = gpu.explicit() && gpu.maxLayers() > 0 && Machine.mayHaveGpus();
+        ResourceOffer offer =
                 new ResourceOffer(memory == null ? null : memory.bytes(), threads)
-                        .on(machine, Runtime.getRuntime().availableProcessors(), cards, this::note);
+                        .clampTo(
+                                machine,
+                                Runtime.getRuntime().availableProcessors(),
+                                mayHaveGpus,
+                                this::note);
         try {
             WorkerOptions.Builder options =
-                    WorkerOptions.builder(data.folder("worker"), coordinators, machine)
+                    WorkerOptions.builder(data.createFolder("worker"), coordinators, machine)
                             .name(id)
-                            .address(listen.at().host(), listen.at().port(), listen.advertised())
+                            .address(
+                                    listen.listen().host(),
+                                    listen.listen().port(),
+                                    listen.advertised())
                             .library(llama)
                             .gpu(gpuLayers == null ? gpu : gpuLayers)
-                            .ownProcess()
-                            .home(SahkarHome.folderIfAny())
+                            .dedicatedProcess()
+                            .home(SahkarHome.folderOrNull())
                             .codecs(codecs)
                             .decodeBytesPerSecond(speed)
-                            .metrics(metrics == null ? null : metrics.socket())
-                            .relaying(relaying)
-                            .joining(joining)
+                            .metrics(metrics == null ? null : metrics.socketAddress())
+                            .relayMode(relaying)
+                            .joinToken(joinToken)
                             .owner(owner)
                             .software(VersionCommand.software());
-            if (lent.memoryBytes() != null) {
-                options.memoryBytes(lent.memoryBytes());
+            if (offer.memoryBytes() != null) {
+                options.memoryBytes(offer.memoryBytes());
             }
             if (disk != null) {
                 options.diskBytes(disk.bytes());
@@ -267,8 +283,8 @@ final class WorkerCommand extends Subcommand {
             if (logDisk != null) {
                 options.logDiskBytes(logDisk);
             }
-            if (lent.threads() != null) {
-                options.threads(lent.threads());
+            if (offer.threads() != null) {
+                options.threads(offer.threads());
             }
             return options.build();
         } catch (IllegalArgumentException e) {

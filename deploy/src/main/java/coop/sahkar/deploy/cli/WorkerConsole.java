@@ -15,44 +15,49 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
-/** Shows a donor what the worker does: a line for each change, a bar for each fetch. */
+/**
+ * Shows the donor what the worker does: a line for each state change and a progress bar for each
+ * download.
+ */
 final class WorkerConsole implements WorkerListener {
-    private static final int LOOK_MILLIS = 250;
+    private static final int POLL_MILLIS = 250;
 
-    /** A coordinator that is back by then is not worth a line. */
-    private static final int RESTART_SECONDS = 2;
+    /** An outage shorter than this is not reported. */
+    private static final int RESTART_GRACE_SECONDS = 2;
 
-    private final Consumer<String> line;
-    private final ConnectionReporter missed;
-    private final MessageThrottle repeated = new MessageThrottle();
-    private final Map<ShardKey, ShardPhase> shown = new HashMap<>();
+    private final Consumer<String> output;
+    private final ConnectionReporter connections;
+    private final MessageThrottle throttle = new MessageThrottle();
+    private final Map<ShardKey, ShardPhase> lastPhases = new HashMap<>();
     private final Map<ShardKey, Progress> bars = new HashMap<>();
 
-    /** Where others are told that they reach this worker. */
+    /** The worker's advertised address. */
     private volatile String endpoint = "";
 
     /**
-     * @param encrypted whether the worker belongs to a co-operative
-     * @param line shows the donor a line
+     * Creates the console.
+     *
+     * @param encrypted whether the worker belongs to a co-operative and so uses TLS
+     * @param output prints a line for the donor
      */
-    WorkerConsole(boolean encrypted, Consumer<String> line) {
-        this.line = line;
-        this.missed =
+    WorkerConsole(boolean encrypted, Consumer<String> output) {
+        this.output = output;
+        this.connections =
                 new ConnectionReporter(
-                        AddressProbe::at,
+                        AddressProbe::probe,
                         encrypted,
                         CompletableFuture.delayedExecutor(
-                                RESTART_SECONDS,
+                                RESTART_GRACE_SECONDS,
                                 TimeUnit.SECONDS,
-                                look -> Thread.ofVirtual().name("sahkar-look").start(look)),
-                        WorkerConsole::now,
-                        line);
+                                task -> Thread.ofVirtual().name("sahkar-look").start(task)),
+                        WorkerConsole::nowMillis,
+                        output);
     }
 
     @Override
-    public void ready(WorkerDescriptor self) {
+    public void onReady(WorkerDescriptor self) {
         endpoint = self.endpoint();
-        line.accept(
+        output.accept(
                 "Worker %s is ready at %s: lends %s and %d thread%s, computes with %s"
                         .formatted(
                                 self.workerId(),
@@ -64,54 +69,56 @@ final class WorkerConsole implements WorkerListener {
     }
 
     @Override
-    public void card(String what) {
-        line.accept(what);
+    public void onGpuStatus(String message) {
+        output.accept(message);
     }
 
     @Override
-    public void attached(String coordinator, String coordinatorId) {
-        missed.found(coordinator);
-        line.accept("Attached to coordinator %s at %s".formatted(coordinatorId, coordinator));
+    public void onAttached(String coordinator, String coordinatorId) {
+        connections.onAttached(coordinator);
+        output.accept("Attached to coordinator %s at %s".formatted(coordinatorId, coordinator));
     }
 
     @Override
-    public void relayed(String coordinator, String why) {
-        seldom(
+    public void onRelayed(String coordinator, String reason) {
+        printThrottled(
                 "Others reach this worker through %s: %s. That is slower; %s"
-                        .formatted(coordinator, why, direct(coordinator)));
+                        .formatted(coordinator, reason, directConnectionHint(coordinator)));
     }
 
-    /** How others would reach this worker without a detour. */
-    private String direct(String coordinator) {
-        return Endpoint.hidden(endpoint)
+    /** Explains how to let peers connect without the relay. */
+    private String directConnectionHint(String coordinator) {
+        return Endpoint.isLoopbackLiteral(endpoint)
                 ? "with --listen %s:7400 they may come directly"
-                        .formatted(Endpoint.facing(CoordinatorAddressParser.read(coordinator)))
+                        .formatted(
+                                Endpoint.localAddressFacing(
+                                        CoordinatorAddressParser.parse(coordinator)))
                 : "--advertise and a forwarded port help";
     }
 
     @Override
-    public void detached(String coordinator, String why, DetachCause cause) {
-        missed.missed(coordinator, why, cause);
+    public void onDetached(String coordinator, String reason, DetachCause cause) {
+        connections.onDetached(coordinator, reason, cause);
     }
 
-    /** What is tried again and again, and comes to the same. */
-    private void seldom(String what) {
-        repeated.say(what, now()).ifPresent(_ -> line.accept(what));
+    /** Prints a message that retries may repeat, with backoff. */
+    private void printThrottled(String message) {
+        throttle.tryReport(message, nowMillis()).ifPresent(_ -> output.accept(message));
     }
 
-    private static long now() {
+    private static long nowMillis() {
         return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
     }
 
-    /** Looks at the worker's shards again and again, until it has left. */
-    void watch(WorkerNode node, WorkerShutdown departure) throws InterruptedException {
+    /** Polls and shows the state of the shards until the worker has shut down. */
+    void pollUntilShutdown(WorkerNode node, WorkerShutdown shutdown) throws InterruptedException {
         do {
-            node.shards().forEach(this::look);
-        } while (!departure.await(LOOK_MILLIS));
+            node.shards().forEach(this::showShard);
+        } while (!shutdown.await(POLL_MILLIS));
     }
 
-    private void look(ShardStatus shard) {
-        ShardPhase before = shown.put(shard.key(), shard.phase());
+    private void showShard(ShardStatus shard) {
+        ShardPhase previous = lastPhases.put(shard.key(), shard.phase());
         String name =
                 "%s blocks %s"
                         .formatted(
@@ -121,15 +128,16 @@ final class WorkerConsole implements WorkerListener {
             bars.computeIfAbsent(
                             shard.key(),
                             _ -> Progress.ofBytes("Fetching " + name, shard.bytesTotal()))
-                    .at(shard.bytesDone());
+                    .update(shard.bytesDone());
         } else if (bars.containsKey(shard.key())) {
             bars.remove(shard.key()).close();
         }
-        if (before != shard.phase()) {
+        if (previous != shard.phase()) {
             switch (shard.phase()) {
-                case SERVING -> line.accept("Serving " + name);
-                case FAILED -> seldom("Failed with %s: %s".formatted(name, shard.failure()));
-                case DRAINED -> line.accept("Gave up " + name);
+                case SERVING -> output.accept("Serving " + name);
+                case FAILED ->
+                        printThrottled("Failed with %s: %s".formatted(name, shard.failure()));
+                case DRAINED -> output.accept("Gave up " + name);
                 case FETCHING, FETCHED, LOADING, LOADED, DRAINING -> {}
             }
         }

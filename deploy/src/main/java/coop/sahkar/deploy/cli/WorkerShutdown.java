@@ -12,113 +12,121 @@ import java.util.stream.Collectors;
 import org.jline.utils.Signals;
 
 /**
- * How a donor's worker leaves: at the first Ctrl-C or termination signal it hands its sessions over
- * to other workers, at the second it leaves at once.
+ * Shuts down a worker on signals: the first Ctrl-C or SIGTERM drains its sessions to other workers,
+ * and the second stops it immediately.
  */
 final class WorkerShutdown {
-    /** Coordinators plan within this. */
-    private static final long EXPLAIN_NANOS = TimeUnit.SECONDS.toNanos(2);
+    /** Coordinators replan within this time. */
+    private static final long EXPLAIN_AFTER_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     private final WorkerNode node;
-    private final long mostSeconds;
-    private final Consumer<String> line;
-    private final AtomicBoolean asked = new AtomicBoolean();
-    private final CountDownLatch over = new CountDownLatch(1);
-    private volatile boolean hurried;
+    private final long timeoutSeconds;
+    private final Consumer<String> output;
+    private final AtomicBoolean requested = new AtomicBoolean();
+    private final CountDownLatch finished = new CountDownLatch(1);
+    private volatile boolean forced;
 
-    /** Kept by the thread that waits. */
+    /** Accessed only by the draining thread. */
     private boolean explained;
 
     /**
-     * @param mostSeconds how long sessions may take to find other workers or to end
-     * @param line shows the donor a line
+     * Creates the handler.
+     *
+     * @param timeoutSeconds how long sessions may take to migrate or finish
+     * @param output prints a line for the donor
      */
-    WorkerShutdown(WorkerNode node, long mostSeconds, Consumer<String> line) {
+    WorkerShutdown(WorkerNode node, long timeoutSeconds, Consumer<String> output) {
         this.node = node;
-        this.mostSeconds = mostSeconds;
-        this.line = line;
+        this.timeoutSeconds = timeoutSeconds;
+        this.output = output;
     }
 
     /**
-     * Listens for signals from here on.
+     * Registers the signal handlers.
      *
-     * @param parent whether another process answers for Ctrl-C
+     * @param parentHandlesInterrupt whether a parent process handles Ctrl-C
      */
-    void listen(boolean parent) {
-        Signals.register("TERM", this::ask);
-        if (!parent) {
-            Signals.register("INT", this::ask);
+    void installSignalHandlers(boolean parentHandlesInterrupt) {
+        Signals.register("TERM", this::onSignal);
+        if (!parentHandlesInterrupt) {
+            Signals.register("INT", this::onSignal);
         }
     }
 
-    /** Waits until the worker has left, but no longer than {@code millis}. */
+    /** Waits up to {@code millis} for the shutdown to finish; returns whether it has. */
     boolean await(long millis) throws InterruptedException {
-        return over.await(millis, TimeUnit.MILLISECONDS);
+        return finished.await(millis, TimeUnit.MILLISECONDS);
     }
 
-    private void ask() {
-        if (asked.compareAndSet(false, true)) {
-            Thread.ofPlatform().name("sahkar-departure").start(this::leave);
+    private void onSignal() {
+        if (requested.compareAndSet(false, true)) {
+            Thread.ofPlatform().name("sahkar-departure").start(this::drain);
         } else {
-            line.accept("Leaving at once");
-            hurry();
+            output.accept("Leaving at once");
+            forceStop();
         }
     }
 
-    private void hurry() {
-        hurried = true;
-        node.hurry();
+    private void forceStop() {
+        forced = true;
+        node.abortDrain();
     }
 
-    private void leave() {
+    private void drain() {
         try {
             int sessions = node.sessions();
-            if (mostSeconds == 0) {
-                hurry();
+            if (timeoutSeconds == 0) {
+                forceStop();
             } else if (sessions > 0) {
-                line.accept(
+                output.accept(
                         "Leaving: handing over %s, for at most %d s. Ctrl-C again leaves at once"
-                                .formatted(counted(sessions), mostSeconds));
+                                .formatted(formatSessions(sessions), timeoutSeconds));
             }
-            long since = System.nanoTime();
-            boolean whole =
+            long startNanos = System.nanoTime();
+            boolean drained =
                     node.leave(
-                            TimeUnit.SECONDS.toMillis(mostSeconds),
-                            kept -> waitsFor(kept, System.nanoTime() - since));
-            if (whole || hurried) {
-                line.accept(whole && sessions > 0 ? "All handed over or ended. Bye" : "Bye");
+                            TimeUnit.SECONDS.toMillis(timeoutSeconds),
+                            unreplicated ->
+                                    explainWait(unreplicated, System.nanoTime() - startNanos));
+            if (drained || forced) {
+                output.accept(drained && sessions > 0 ? "All handed over or ended. Bye" : "Bye");
             } else {
-                line.accept(
+                output.accept(
                         "The time is over. %s found no other worker; another is looked for now. Bye"
-                                .formatted(counted(node.sessions())));
+                                .formatted(formatSessions(node.sessions())));
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
-            hurry();
-            over.countDown();
+            forceStop();
+            finished.countDown();
         }
     }
 
-    /** Says what is waited for, once and not before there has been time to plan. */
-    private void waitsFor(List<ShardKey> kept, long nanos) {
-        if (kept.isEmpty() || explained || nanos < EXPLAIN_NANOS) {
+    /**
+     * Reports once which shards delay the shutdown, after the coordinators have had time to replan.
+     */
+    private void explainWait(List<ShardKey> unreplicated, long elapsedNanos) {
+        if (unreplicated.isEmpty() || explained || elapsedNanos < EXPLAIN_AFTER_NANOS) {
             return;
         }
         explained = true;
-        String shards = kept.stream().map(WorkerShutdown::shown).collect(Collectors.joining(", "));
-        line.accept(
+        String shards =
+                unreplicated.stream()
+                        .map(WorkerShutdown::formatShard)
+                        .collect(Collectors.joining(", "));
+        output.accept(
                 "Waiting, for at most %d s, until others serve what only this worker does: %s. Ctrl-C again leaves at once"
-                        .formatted(mostSeconds, shards));
+                        .formatted(timeoutSeconds, shards));
     }
 
-    private static String shown(ShardKey shard) {
+    private static String formatShard(ShardKey shard) {
         return "%s blocks %s"
                 .formatted(
                         shard.modelId().replaceFirst("@.*", ""), HumanFormat.blocks(shard.span()));
     }
 
-    private static String counted(int sessions) {
+    private static String formatSessions(int sessions) {
         return sessions == 1 ? "1 session" : sessions + " sessions";
     }
 }

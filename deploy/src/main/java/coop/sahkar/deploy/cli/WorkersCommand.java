@@ -21,7 +21,7 @@ import picocli.CommandLine.Parameters;
             "",
             "A worker that has been away for a day is forgotten by itself, unless a model waits for what only it holds. 'forget' ends that waiting, too.",
             "",
-            OperatorOptions.BY_WHAT_RIGHT,
+            OperatorOptions.AUTH_HELP,
             "To look, no key is needed.",
             ""
         },
@@ -35,7 +35,6 @@ import picocli.CommandLine.Parameters;
             "  sahkar policy set pool.audit_interval_millis=0        no audits"
         })
 final class WorkersCommand extends Subcommand {
-    /** What to do with them. */
     enum Action {
         LIST,
         EXCLUDE,
@@ -44,7 +43,7 @@ final class WorkersCommand extends Subcommand {
     }
 
     @Mixin private OperatorOptions operator = new OperatorOptions();
-    @Mixin private OutputOption form = new OutputOption();
+    @Mixin private OutputOption output = new OutputOption();
 
     @Parameters(
             index = "0",
@@ -73,7 +72,7 @@ final class WorkersCommand extends Subcommand {
     public Integer call() {
         switch (action) {
             case LIST -> list();
-            case EXCLUDE, READMIT -> judge(action == Action.READMIT);
+            case EXCLUDE, READMIT -> excludeOrReadmit(action == Action.READMIT);
             case FORGET -> forget();
         }
         return ExitCode.OK;
@@ -81,7 +80,7 @@ final class WorkersCommand extends Subcommand {
 
     private void list() {
         PoolStatus status = operator.status();
-        form.print(
+        output.print(
                 out(),
                 () -> {
                     Map<String, Object> fields = StatusFields.of(status);
@@ -91,20 +90,22 @@ final class WorkersCommand extends Subcommand {
                 () -> StatusReport.workersAndAudits(status));
     }
 
-    /** Says what became of the named worker. */
-    private void told(String now, String sentence) {
-        form.print(out(), () -> Json.object("worker", worker, "now", now), () -> worker + sentence);
+    /** Prints the worker's new state; {@code message} is appended to the worker id. */
+    private void printResult(String state, String message) {
+        output.print(
+                out(), () -> Json.object("worker", worker, "now", state), () -> worker + message);
     }
 
     private void forget() {
-        ForgetWorkerRequest request = ForgetWorkerRequest.newBuilder().setWorkerId(named()).build();
-        var _ = operator.ask(stub -> stub.forgetWorker(request));
-        told(
+        ForgetWorkerRequest request =
+                ForgetWorkerRequest.newBuilder().setWorkerId(requireWorkerId()).build();
+        var _ = operator.call(stub -> stub.forgetWorker(request));
+        printResult(
                 "forgotten",
                 " is forgotten. If it does come back, it is taken in with what lies on its disk.");
     }
 
-    private String named() {
+    private String requireWorkerId() {
         if (worker.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE, "Name the worker; 'sahkar workers' lists them.");
@@ -112,15 +113,15 @@ final class WorkersCommand extends Subcommand {
         return worker;
     }
 
-    private void judge(boolean readmit) {
+    private void excludeOrReadmit(boolean readmit) {
         ExcludeWorkerRequest request =
                 ExcludeWorkerRequest.newBuilder()
-                        .setWorkerId(named())
+                        .setWorkerId(requireWorkerId())
                         .setReason(reason)
                         .setReadmit(readmit)
                         .build();
-        var _ = operator.ask(stub -> stub.excludeWorker(request));
-        told(
+        var _ = operator.call(stub -> stub.excludeWorker(request));
+        printResult(
                 readmit ? "readmitted" : "excluded",
                 readmit
                         ? " may take part again; it tries by itself within ten minutes, or at once when it is started anew."

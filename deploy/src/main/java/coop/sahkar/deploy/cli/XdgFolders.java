@@ -4,7 +4,7 @@ import java.nio.file.Path;
 import java.util.Map;
 import picocli.CommandLine.TypeConversionException;
 
-/** Where Sahkar keeps things, by the XDG base directory rules. */
+/** Sahkar's default folders, following the XDG base directory specification. */
 final class XdgFolders {
     private XdgFolders() {}
 
@@ -13,35 +13,37 @@ final class XdgFolders {
         return base(environment, "XDG_CONFIG_HOME", ".config");
     }
 
-    /** What must last: {@code ~/.local/share/sahkar}. */
+    /** Persistent data: {@code ~/.local/share/sahkar}. */
     static Path data(Map<String, String> environment) {
         return base(environment, "XDG_DATA_HOME", ".local/share");
     }
 
-    /** What may be lost, such as the lines typed in a chat: {@code ~/.local/state/sahkar}. */
+    /** Disposable state, such as the chat input history: {@code ~/.local/state/sahkar}. */
     static Path state(Map<String, String> environment) {
         return base(environment, "XDG_STATE_HOME", ".local/state");
     }
 
-    /** A path as people write it, who say {@code ~} for their home where no shell reads it. */
-    static Path path(String written) {
-        if (written.isBlank()) {
+    /** Parses a path and expands {@code ~}, for values that did not pass through a shell. */
+    static Path parsePath(String input) {
+        if (input.isBlank()) {
             throw new TypeConversionException("no file or folder is named; is a variable empty?");
         }
-        return Path.of(atHome(written));
+        return Path.of(expandHome(input));
     }
 
-    /** What somebody wrote, with their home for a {@code ~} at its beginning. */
-    static String atHome(String written) {
-        return written.equals("~") || written.startsWith("~/")
-                ? System.getProperty("user.home") + written.substring(1)
-                : written;
+    /** Replaces a leading {@code ~} with the user's home directory. */
+    static String expandHome(String input) {
+        return input.equals("~") || input.startsWith("~/")
+                ? System.getProperty("user.home") + input.substring(1)
+                : input;
     }
 
     private static Path base(Map<String, String> environment, String variable, String fallback) {
-        String set = environment.getOrDefault(variable, "");
+        String value = environment.getOrDefault(variable, "");
         Path base =
-                set.isBlank() ? Path.of(System.getProperty("user.home"), fallback) : Path.of(set);
+                value.isBlank()
+                        ? Path.of(System.getProperty("user.home"), fallback)
+                        : Path.of(value);
         return base.resolve("sahkar");
     }
 }

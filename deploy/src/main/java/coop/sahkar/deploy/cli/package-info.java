@@ -1,6 +1,6 @@
 /**
- * The {@code sahkar} command: one class per subcommand, and what they share (settings, logging,
- * exit codes). {@link coop.sahkar.deploy.cli.Sahkar} is the entry.
+ * The {@code sahkar} command line: one class per subcommand, plus shared settings, logging and exit
+ * codes. {@link coop.sahkar.deploy.cli.Sahkar} is the entry point.
  */
 @NullMarked
 package coop.sahkar.deploy.cli;

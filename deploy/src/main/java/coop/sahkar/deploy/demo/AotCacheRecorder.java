@@ -16,80 +16,81 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Runs a small demo, and beside it the commands that are soon over, whose JVMs write down, as they
- * end, what they loaded, linked and found to be hot, so that later ones go on from there. The
- * launcher has them do it, and knows which command takes which record.
+ * Builds the JVM AOT caches for {@code sahkar prepare}. It runs a small demo and the short-lived
+ * commands as a training run; on exit, each JVM writes the classes that it loaded and linked and
+ * its hot methods. The launcher enables recording and picks the cache for each command.
  */
 public final class AotCacheRecorder implements AutoCloseable {
-    /** Names to the launcher the folder that JVMs write to; the demo hands it on to its workers. */
+    /** Tells the launcher which folder the JVMs write to; the demo passes it on to its workers. */
     static final String VARIABLE = "SAHKAR_RECORD";
 
-    /** How long a JVM may take to write. */
+    /** How long a JVM may take to write its cache. */
     static final int WRITE_SECONDS = 120;
 
-    private static final int LIMIT_SECONDS = 600;
+    private static final int TIMEOUT_SECONDS = 600;
 
-    /** A head and a tail, with a link between. */
+    /** Enough for a head, a tail and a link between them. */
     private static final String WORKERS = "2";
 
-    /** What 'sahkar demo' says when its pool serves. */
+    /** The line that {@code sahkar demo} prints when its pool is ready. */
     private static final Pattern READY = Pattern.compile("demo: ready after .* at http://(\\S+)");
 
-    /** What 'sahkar prepare --tour' says when all commands have run. */
+    /** The line that {@code sahkar prepare --tour} prints when all commands have run. */
     public static final String TOUR_DONE = "prepare: every command has run";
 
-    private static final Pattern TOURED = Pattern.compile(Pattern.quote(TOUR_DONE));
+    private static final Pattern TOUR_DONE_PATTERN = Pattern.compile(Pattern.quote(TOUR_DONE));
 
     private static final int POLL_MILLIS = 100;
 
     /**
-     * What records are called, by the command, of those that share one, that they are best for, and
-     * a command that tries them.
+     * The caches, each named after the command that it suits best, with a command line that tests
+     * it.
      */
-    private static final Map<String, List<String>> RECORDS =
+    private static final Map<String, List<String>> CACHES =
             Map.of(
                     "worker", List.of("worker", "--help"),
                     "coordinator", List.of("coordinator", "--help"),
                     "command", List.of("version"));
 
     private final Path launcher;
-    private final Path records;
+    private final Path cacheFolder;
     private final DemoFolder scratch;
     private final List<Process> started = new ArrayList<>(); // guarded by this
 
-    private AotCacheRecorder(Path launcher, Path records, DemoFolder scratch) {
+    private AotCacheRecorder(Path launcher, Path cacheFolder, DemoFolder scratch) {
         this.launcher = launcher;
-        this.records = records;
+        this.cacheFolder = cacheFolder;
         this.scratch = scratch;
     }
 
-    /** Whether this process belongs to a demo that is run for the records. */
-    static boolean records() {
+    /** True if this process is part of the training run. */
+    static boolean isTrainingRun() {
         return System.getenv(VARIABLE) != null;
     }
 
     /**
-     * Makes the folder for the records.
+     * Creates the cache folder.
      *
      * @param launcher bin/sahkar of the distribution
-     * @param records where the launcher looks for those of this JDK and this build
-     * @throws DemoException in a sentence, if nothing can be written there
+     * @param cacheFolder the folder where the launcher looks for the caches of this JDK and build
+     * @throws DemoException if the folder is not writable
      */
-    public static AotCacheRecorder in(Path launcher, Path records) {
+    public static AotCacheRecorder create(Path launcher, Path cacheFolder) {
         try {
-            Files.createDirectories(records);
-            // Beside the records, so that what is whole can be moved to its place in one step.
-            return new AotCacheRecorder(launcher, records, DemoFolder.make(records));
+            Files.createDirectories(cacheFolder);
+            // Scratch space is on the same file system, so that finished caches can be moved
+            // atomically.
+            return new AotCacheRecorder(launcher, cacheFolder, DemoFolder.create(cacheFolder));
         } catch (IOException e) {
-            throw new DemoException("Nothing can be written to %s.".formatted(records), e);
+            throw new DemoException("Nothing can be written to %s.".formatted(cacheFolder), e);
         }
     }
 
-    /** Whether there are records, and JVMs take them. */
-    public boolean done() throws InterruptedException {
-        for (var record : RECORDS.entrySet()) {
-            if (!Files.exists(place(record.getKey()))
-                    || end(start("try", "-XX:AOTMode=on", record.getValue())) != 0) {
+    /** True if all caches exist and the JVM accepts them. */
+    public boolean isPrepared() throws InterruptedException {
+        for (var cache : CACHES.entrySet()) {
+            if (!Files.exists(cacheFile(cache.getKey()))
+                    || awaitExit(start("try", "-XX:AOTMode=on", cache.getValue())) != 0) {
                 return false;
             }
         }
@@ -97,50 +98,50 @@ public final class AotCacheRecorder implements AutoCloseable {
     }
 
     /**
-     * Records, and removes what was recorded of earlier builds.
+     * Records the caches and deletes those of earlier builds.
      *
-     * @throws DemoException in a sentence, if the demo fails or leaves no record
+     * @throws DemoException if the demo fails or a cache is not written
      */
     public void record() throws InterruptedException {
         Process demo = start("demo", "", List.of("demo", "--workers", WORKERS));
         String pool = await(demo, "demo", READY).group(1);
         Process tour = start("tour", "", List.of("prepare", "--tour", pool));
-        await(tour, "tour", TOURED);
-        demo.destroy(); // all write at the same time
-        end(tour);
-        end(demo);
+        await(tour, "tour", TOUR_DONE_PATTERN);
+        demo.destroy(); // All JVMs write their caches concurrently.
+        awaitExit(tour);
+        awaitExit(demo);
         try {
-            for (String name : RECORDS.keySet()) {
+            for (String name : CACHES.keySet()) {
                 Path written = scratch.path().resolve(name).resolve("new.aot");
                 if (!Files.exists(written)) {
                     throw failure("Nothing was recorded of '%s'".formatted(name), "demo");
                 }
                 try (FileChannel file = FileChannel.open(written, StandardOpenOption.WRITE)) {
-                    file.force(true); // or a power cut might leave half of it in its place
+                    file.force(true); // Otherwise a power cut could leave a truncated cache.
                 }
-                Files.move(written, place(name), StandardCopyOption.ATOMIC_MOVE);
+                Files.move(written, cacheFile(name), StandardCopyOption.ATOMIC_MOVE);
             }
-            removeOthers();
+            deleteOldCaches();
         } catch (IOException e) {
             throw new DemoException("The records cannot be kept: " + e.getMessage() + ".", e);
         }
     }
 
-    /** Waits until a process has said something. */
-    private MatchResult await(Process process, String name, Pattern words)
+    /** Waits until the process's output matches the pattern. */
+    private MatchResult await(Process process, String name, Pattern pattern)
             throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(LIMIT_SECONDS);
-        while (System.nanoTime() < end) {
-            boolean ended = !process.isAlive();
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS);
+        while (System.nanoTime() < deadline) {
+            boolean exited = !process.isAlive();
             try {
-                Matcher said = words.matcher(Files.readString(output(name)));
-                if (said.find()) {
-                    return said.toMatchResult();
+                Matcher matcher = pattern.matcher(Files.readString(outputFile(name)));
+                if (matcher.find()) {
+                    return matcher.toMatchResult();
                 }
             } catch (IOException e) {
-                throw new DemoException("%s cannot be read.".formatted(output(name)), e);
+                throw new DemoException("%s cannot be read.".formatted(outputFile(name)), e);
             }
-            if (ended) {
+            if (exited) {
                 break;
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
@@ -148,50 +149,50 @@ public final class AotCacheRecorder implements AutoCloseable {
         throw failure("The %s came to no end".formatted(name), name);
     }
 
-    private DemoException failure(String what, String process) {
+    private DemoException failure(String message, String process) {
         return new DemoException(
-                "%s. It said:\n%s".formatted(what, NodeProcess.lastWords(output(process))));
+                "%s. It said:\n%s".formatted(message, NodeProcess.outputTail(outputFile(process))));
     }
 
-    /** How large the records are together. */
+    /** The total size of the caches. */
     public long bytes() {
-        return RECORDS.keySet().stream().mapToLong(name -> place(name).toFile().length()).sum();
+        return CACHES.keySet().stream().mapToLong(name -> cacheFile(name).toFile().length()).sum();
     }
 
-    private Path place(String name) {
-        return records.resolve(name + ".aot");
+    private Path cacheFile(String name) {
+        return cacheFolder.resolve(name + ".aot");
     }
 
-    private Path output(String process) {
+    private Path outputFile(String process) {
         return scratch.path().resolve(process + ".txt");
     }
 
-    private static int end(Process process) throws InterruptedException {
-        if (!process.waitFor(LIMIT_SECONDS, TimeUnit.SECONDS)) {
+    private static int awaitExit(Process process) throws InterruptedException {
+        if (!process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
             throw new DemoException(
-                    "A process of the demo took more than %d seconds.".formatted(LIMIT_SECONDS));
+                    "A process of the demo took more than %d seconds.".formatted(TIMEOUT_SECONDS));
         }
         return process.exitValue();
     }
 
     /**
-     * Starts a command.
+     * Starts a sahkar command.
      *
-     * @param name of what it prints
-     * @param javaOptions for its JVM; empty to have that write down how it starts
+     * @param name the base name of its output file
+     * @param javaOptions its JVM options; empty to record an AOT cache
      */
     private synchronized Process start(String name, String javaOptions, List<String> arguments) {
         ProcessBuilder builder = new ProcessBuilder(launcher.toString());
         builder.command().addAll(arguments);
-        builder.redirectErrorStream(true).redirectOutput(output(name).toFile());
-        // An agent or an archive of somebody's own would keep the JVM from recording.
+        builder.redirectErrorStream(true).redirectOutput(outputFile(name).toFile());
+        // A user's agent or CDS archive would prevent the JVM from recording.
         builder.environment()
                 .keySet()
                 .removeIf(variable ->
                         variable.startsWith("SAHKAR_")
                                 || variable.equals("JAVA_TOOL_OPTIONS")
                                 || variable.equals("JDK_JAVA_OPTIONS"));
-        // Nobody's settings, keys or certificates.
+        // Isolate it from the user's settings, keys and certificates.
         for (String kind : List.of("CONFIG", "DATA", "STATE")) {
             builder.environment().put("XDG_" + kind + "_HOME", scratch.path().toString());
         }
@@ -210,12 +211,12 @@ public final class AotCacheRecorder implements AutoCloseable {
         }
     }
 
-    /** Records of earlier builds lie beside, each in a folder named by a checksum. */
-    private void removeOthers() throws IOException {
-        try (DirectoryStream<Path> all =
-                Files.newDirectoryStream(records.resolveSibling(""), "[0-9]*")) {
-            for (Path other : all) {
-                if (!other.equals(records)) {
+    /** Deletes the caches of earlier builds: sibling folders that are named by checksum. */
+    private void deleteOldCaches() throws IOException {
+        try (DirectoryStream<Path> folders =
+                Files.newDirectoryStream(cacheFolder.resolveSibling(""), "[0-9]*")) {
+            for (Path other : folders) {
+                if (!other.equals(cacheFolder)) {
                     DemoFolder.delete(other);
                 }
             }
@@ -226,9 +227,9 @@ public final class AotCacheRecorder implements AutoCloseable {
     public synchronized void close() {
         for (Process process : started) {
             if (process.isAlive()) {
-                List<ProcessHandle> all = process.descendants().toList();
+                List<ProcessHandle> descendants = process.descendants().toList();
                 process.destroyForcibly();
-                all.forEach(ProcessHandle::destroyForcibly);
+                descendants.forEach(ProcessHandle::destroyForcibly);
             }
         }
         scratch.close();

@@ -17,37 +17,37 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Asks a demo's pool and kills one worker of the route in the middle of the answer, without
- * warning; then says what the reader noticed.
+ * Sends a request to a demo pool, kills one worker of the route during generation, and reports what
+ * the client observed.
  */
 public final class ChaosRunner implements AutoCloseable {
-    /** Answers shorter than this have no middle; longer ones are no more of a trial. */
-    private static final int FEWEST_TOKENS = 48;
+    /** Shorter completions leave no room for a kill midway; longer ones test nothing more. */
+    private static final int MIN_TOKENS = 48;
 
-    private static final int MOST_TOKENS = 300;
+    private static final int MAX_TOKENS = 300;
 
-    /** What a reader likes to wait for an answer. */
-    private static final int ANSWER_SECONDS = 15;
+    /** The target duration of one completion. */
+    private static final int TARGET_SECONDS = 15;
 
-    /** Enough to see how fast a model is. */
+    /** Enough tokens to estimate the model's speed. */
     private static final int PROBE_TOKENS = 24;
 
     private final DemoPool pool;
     private final InferenceClient client;
     private final ManagedChannel channel;
-    private final Map<String, Trial> calm = new HashMap<>();
-    private int mostTokens;
+    private final Map<String, Trial> baselines = new HashMap<>();
+    private int maxTokens;
 
     /** Which worker of a route is killed. */
     public enum Victim {
-        /** The one that holds the first blocks and drives the generation. */
+        /** The worker that holds the first layers and drives the generation. */
         HEAD,
-        /** One between. */
+        /** A worker between the head and the tail. */
         MIDDLE,
-        /** The one that holds the last blocks and chooses the tokens. */
+        /** The worker that holds the last layers and samples the tokens. */
         TAIL;
 
-        private RouteStage of(List<RouteStage> route) {
+        private RouteStage stageIn(List<RouteStage> route) {
             return switch (this) {
                 case HEAD -> route.getFirst();
                 case MIDDLE -> route.get(route.size() / 2);
@@ -57,107 +57,108 @@ public final class ChaosRunner implements AutoCloseable {
     }
 
     /**
-     * An answer and what it went through.
+     * The result of one generation.
      *
-     * @param answer all of it
-     * @param tokens committed, each reported once
-     * @param killed id of the worker that was killed; empty if the answer was too short for that
-     * @param pauseMillis from the last token before the kill to the first after it
+     * @param completion the full completion
+     * @param tokens the number of committed tokens, each reported once
+     * @param killed the id of the killed worker; empty if none was killed
+     * @param pauseMillis the longest gap between tokens after the kill
      */
-    public record Trial(Completion answer, int tokens, String killed, long pauseMillis) {
-        /** Whether both have the same text. */
-        public boolean saysWhat(Trial other) {
-            return answer.text().equals(other.answer.text());
+    public record Trial(Completion completion, int tokens, String killed, long pauseMillis) {
+        public boolean hasSameText(Trial other) {
+            return completion.text().equals(other.completion.text());
         }
     }
 
-    /** Watches an answer come. */
+    /** Observes a generation as it streams. */
     public interface Listener {
-        /** More text. */
-        void text(String text);
+        /** Receives the next piece of text. */
+        void onText(String text);
 
-        /** A worker was killed. */
-        void killed(RouteStage stage);
+        /** Called after the worker of this stage was killed. */
+        void onKilled(RouteStage stage);
     }
 
     /**
-     * @param mostTokens of an answer; 0: as many as the model says in a quarter of a minute
+     * Creates the runner.
+     *
+     * @param maxTokens the maximum completion length; 0 for what the model generates in 15 seconds
      */
-    public ChaosRunner(DemoPool pool, InferenceClient client, int mostTokens) {
+    public ChaosRunner(DemoPool pool, InferenceClient client, int maxTokens) {
         this.pool = pool;
         this.client = client;
-        this.mostTokens = mostTokens;
+        this.maxTokens = maxTokens;
         channel = NettyChannelBuilder.forTarget(pool.address()).usePlaintext().build();
     }
 
-    /** The greedy answer when nothing happens. The same question is put only once. */
-    public Trial undisturbed(String question) {
-        if (mostTokens == 0) {
-            double perSecond = client.complete(request(question, PROBE_TOKENS)).tokensPerSecond();
-            mostTokens =
-                    Math.clamp((long) (perSecond * ANSWER_SECONDS), FEWEST_TOKENS, MOST_TOKENS);
+    /** Returns the greedy completion without faults, cached per prompt. */
+    public Trial baseline(String prompt) {
+        if (maxTokens == 0) {
+            double perSecond = client.complete(request(prompt, PROBE_TOKENS)).tokensPerSecond();
+            maxTokens = Math.clamp((long) (perSecond * TARGET_SECONDS), MIN_TOKENS, MAX_TOKENS);
         }
-        return calm.computeIfAbsent(question, this::ask);
+        return baselines.computeIfAbsent(prompt, this::generate);
     }
 
-    private Trial ask(String question) {
-        try (TokenStream stream = client.stream(request(question, mostTokens))) {
-            StreamTracker reading = new StreamTracker();
+    private Trial generate(String prompt) {
+        try (TokenStream stream = client.stream(request(prompt, maxTokens))) {
+            StreamTracker tracker = new StreamTracker();
             while (stream.hasNext()) {
-                reading.take(stream.next());
+                tracker.accept(stream.next());
             }
-            return new Trial(stream.completion(), reading.tokens, "", 0);
+            return new Trial(stream.completion(), tracker.tokens, "", 0);
         }
     }
 
     /**
-     * The greedy answer while a worker dies.
+     * Generates greedily and kills a worker midway.
      *
-     * @param victim who
-     * @param afterTokens when: so many tokens of the answer have come
-     * @throws DemoException if a token came twice or was left out
+     * @param victim the worker to kill
+     * @param afterTokens the number of tokens after which to kill it
+     * @throws DemoException if a token was duplicated or skipped
      */
-    public Trial disturbed(String question, Victim victim, int afterTokens, Listener watcher) {
-        try (TokenStream stream = client.stream(request(question, mostTokens))) {
-            StreamTracker reading = new StreamTracker();
+    public Trial generateWithKill(
+            String prompt, Victim victim, int afterTokens, Listener listener) {
+        try (TokenStream stream = client.stream(request(prompt, maxTokens))) {
+            StreamTracker tracker = new StreamTracker();
             String killed = "";
             while (stream.hasNext()) {
                 TextPiece piece = stream.next();
-                reading.take(piece);
-                watcher.text(piece.text());
-                if (killed.isEmpty() && reading.tokens >= afterTokens) {
-                    RouteStage stage = victim.of(stream.answering().orElseThrow().route());
+                tracker.accept(piece);
+                listener.onText(piece.text());
+                if (killed.isEmpty() && tracker.tokens >= afterTokens) {
+                    RouteStage stage = victim.stageIn(stream.answering().orElseThrow().route());
                     killed = stage.workerId();
                     pool.kill(killed);
-                    watcher.killed(stage);
-                    reading.killed();
+                    listener.onKilled(stage);
+                    tracker.markKilled();
                 }
             }
-            return new Trial(stream.completion(), reading.tokens, killed, reading.pauseMillis());
+            return new Trial(stream.completion(), tracker.tokens, killed, tracker.pauseMillis());
         }
     }
 
-    /** Starts a killed worker again, and waits until everyone serves what they should. */
-    public void revive(String workerId) throws InterruptedException {
-        pool.revive(workerId);
+    /** Restarts a killed worker and waits until all workers serve their assigned shards. */
+    public void restart(String workerId) throws InterruptedException {
+        pool.restart(workerId);
     }
 
     /**
-     * Whether an answer might have been given without a kill, too. Where it says something else,
-     * the pool is asked, which should be whole again by then.
+     * Checks whether the completion could also have been generated without a kill. If it differs
+     * from the baseline, this queries the pool, which must have recovered by then.
      */
-    public Verdict judge(String question, Trial ordeal) {
+    public Verdict judge(String prompt, Trial trial) {
         return new CompletionVerifier(channel)
                 .judge(
-                        request(question, mostTokens),
-                        undisturbed(question).answer().text(),
-                        ordeal.answer());
+                        request(prompt, maxTokens),
+                        baseline(prompt).completion().text(),
+                        trial.completion());
     }
 
-    private InferenceRequest request(String question, int tokens) {
+    private InferenceRequest request(String prompt, int tokens) {
         GenerationOptions greedy =
                 GenerationOptions.builder().temperature(0).maxTokens(tokens).build();
-        return InferenceRequest.ask(pool.modelId(), question).with(greedy);
+        return InferenceRequest.ask(pool.modelId(), prompt).with(greedy);
     }
 
     @Override
@@ -165,33 +166,34 @@ public final class ChaosRunner implements AutoCloseable {
         channel.shutdownNow();
     }
 
-    /** Counts tokens and looks at the clock. */
+    /** Counts tokens, checks their order and measures the pause. */
     private static final class StreamTracker {
-        private int due = -1;
+        private int nextPosition = -1;
         private int tokens;
         private long lastNanos;
         private long longestNanos;
-        private boolean disturbed;
+        private boolean afterKill;
 
-        void take(TextPiece piece) {
+        void accept(TextPiece piece) {
             if (piece.tokens() == 0) {
                 return;
             }
-            if (due >= 0 && piece.position() != due) {
+            if (nextPosition >= 0 && piece.position() != nextPosition) {
                 throw new DemoException(
-                        "Position %d came where %d was due.".formatted(piece.position(), due));
+                        "Position %d came where %d was due."
+                                .formatted(piece.position(), nextPosition));
             }
-            due = piece.position() + piece.tokens();
+            nextPosition = piece.position() + piece.tokens();
             tokens += piece.tokens();
             long now = System.nanoTime();
-            if (disturbed) {
+            if (afterKill) {
                 longestNanos = Math.max(longestNanos, now - lastNanos);
             }
             lastNanos = now;
         }
 
-        void killed() {
-            disturbed = true;
+        void markKilled() {
+            afterKill = true;
         }
 
         long pauseMillis() {

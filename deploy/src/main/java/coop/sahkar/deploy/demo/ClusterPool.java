@@ -42,8 +42,8 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A pool whose coordinators are processes of their own too, started as people would start them; so
- * that they can be killed. Thread-safe.
+ * A test pool whose coordinators also run as child processes, started as a user would, so that they
+ * can be killed. Thread-safe.
  */
 public final class ClusterPool implements AutoCloseable {
     private static final Metadata.Key<String> AUTHORIZATION =
@@ -53,22 +53,22 @@ public final class ClusterPool implements AutoCloseable {
     private static final long KV_BYTES = 512L << 20;
     private static final int START_SECONDS = 600;
     private static final int POLL_MILLIS = 20;
-    private static final int ANSWER_MILLIS = 2_000;
-    private static final int CHANGE_SECONDS = 60;
+    private static final int CALL_TIMEOUT_MILLIS = 2_000;
+    private static final int MEMBERSHIP_TIMEOUT_SECONDS = 60;
 
-    /** On machines of their own all can have the same. */
+    /** In separate network namespaces, all coordinators can use the same ports. */
     private static final int GATEWAY_PORT = 7311;
 
     private static final int RAFT_PORT = 7312;
 
     private final Path launcher;
     private final DemoFolder folder;
-    private final @Nullable NamespaceNetwork internet;
+    private final @Nullable NamespaceNetwork network;
     private final Map<String, Member> members = new LinkedHashMap<>(); // guarded by itself
     private final List<NodeProcess> workers = new ArrayList<>();
     private @Nullable Publication publication;
     private String modelId = "";
-    private int blocks;
+    private int blockCount;
 
     /** A coordinator, running or not. */
     private static final class Member {
@@ -83,17 +83,17 @@ public final class ClusterPool implements AutoCloseable {
         }
     }
 
-    private ClusterPool(Path launcher, DemoFolder folder, @Nullable NamespaceNetwork internet) {
+    private ClusterPool(Path launcher, DemoFolder folder, @Nullable NamespaceNetwork network) {
         this.launcher = launcher;
         this.folder = folder;
-        this.internet = internet;
+        this.network = network;
     }
 
     /**
      * Starts the first coordinator, c1.
      *
      * @param launcher bin/sahkar of the distribution
-     * @throws DemoException in a sentence, if it cannot be started
+     * @throws DemoException if it cannot be started
      */
     public static ClusterPool start(Path launcher) throws InterruptedException {
         return start(launcher, null);
@@ -103,18 +103,18 @@ public final class ClusterPool implements AutoCloseable {
      * Starts the first coordinator, c1.
      *
      * @param launcher bin/sahkar of the distribution
-     * @param internet where each coordinator has a machine of its own; null: all run on this one
-     * @throws DemoException in a sentence, if it cannot be started
+     * @param network gives each coordinator its own network namespace; null to share this machine's
+     * @throws DemoException if it cannot be started
      */
-    public static ClusterPool start(Path launcher, @Nullable NamespaceNetwork internet)
+    public static ClusterPool start(Path launcher, @Nullable NamespaceNetwork network)
             throws InterruptedException {
         DemoFolder folder;
         try {
-            folder = DemoFolder.make(Path.of(System.getProperty("java.io.tmpdir")));
+            folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")));
         } catch (IOException e) {
             throw new DemoException("No temporary folder can be made: " + e.getMessage() + ".", e);
         }
-        ClusterPool pool = new ClusterPool(launcher, folder, internet);
+        ClusterPool pool = new ClusterPool(launcher, folder, network);
         try {
             pool.add("c1");
             return pool;
@@ -124,11 +124,11 @@ public final class ClusterPool implements AutoCloseable {
         }
     }
 
-    /** Starts one more coordinator, and waits until it is a member and serves. */
+    /** Starts another coordinator and waits until it has joined and serves. */
     public void add(String id) throws InterruptedException {
-        String through = gateways().isEmpty() ? "" : gateways().getFirst();
-        String gateway = place(id);
-        Member member = new Member(gateway, process(id, gateway, through));
+        String seedAddress = gateways().isEmpty() ? "" : gateways().getFirst();
+        String gateway = allocateGatewayAddress(id);
+        Member member = new Member(gateway, process(id, gateway, seedAddress));
         start(member.process);
         synchronized (members) {
             members.put(id, member);
@@ -136,45 +136,45 @@ public final class ClusterPool implements AutoCloseable {
         awaitServing(id);
     }
 
-    /** Where a new coordinator's gateway is to listen. */
-    private String place(String id) {
-        if (internet == null) {
+    private String allocateGatewayAddress(String id) {
+        if (network == null) {
             return LOOPBACK + ":" + freePort();
         }
         try {
-            internet.join(id);
-            return internet.address(id) + ":" + GATEWAY_PORT;
+            network.addHost(id);
+            return network.address(id) + ":" + GATEWAY_PORT;
         } catch (IOException e) {
             throw new DemoException(
                     "There is no machine for %s: %s.".formatted(id, e.getMessage()), e);
         }
     }
 
-    /** Removes a coordinator from the group, and waits until its process has ended. */
+    /** Removes a coordinator from the group and waits until its process has exited. */
     public void remove(String id) throws InterruptedException {
-        Member gone = member(id);
-        String other = ids().stream().filter(known -> !known.equals(id)).findFirst().orElseThrow();
+        Member removed = member(id);
+        String other =
+                ids().stream().filter(candidate -> !candidate.equals(id)).findFirst().orElseThrow();
         try {
             ClusterGrpc.newBlockingStub(member(other).channel)
-                    .withDeadlineAfter(CHANGE_SECONDS, TimeUnit.SECONDS)
+                    .withDeadlineAfter(MEMBERSHIP_TIMEOUT_SECONDS, TimeUnit.SECONDS)
                     .remove(RemoveRequest.newBuilder().setId(id).build());
         } catch (StatusRuntimeException e) {
             throw new DemoException("%s cannot be removed: %s".formatted(id, e.getStatus()), e);
         }
-        await(id + " to end", () -> !gone.process.alive());
+        await(id + " to end", () -> !removed.process.isAlive());
         synchronized (members) {
             members.remove(id);
         }
-        gone.channel.shutdownNow();
+        removed.channel.shutdownNow();
     }
 
-    /** Kills a coordinator without warning. */
+    /** Kills a coordinator with SIGKILL. */
     public void kill(String id) {
         member(id).process.kill();
     }
 
-    /** Starts a killed coordinator again, with nothing but its data, and waits until it serves. */
-    public void revive(String id) throws InterruptedException {
+    /** Restarts a killed coordinator from its data folder alone, and waits until it serves. */
+    public void restart(String id) throws InterruptedException {
         Member member = member(id);
         member.process = process(id, member.gateway, "");
         start(member.process);
@@ -184,10 +184,9 @@ public final class ClusterPool implements AutoCloseable {
 
     private NodeProcess process(String id, String gateway, String join) {
         try {
-            String raft =
-                    internet == null ? LOOPBACK + ":0" : internet.address(id) + ":" + RAFT_PORT;
+            String raft = network == null ? LOOPBACK + ":0" : network.address(id) + ":" + RAFT_PORT;
             return NodeProcess.coordinator(
-                    launcher, id, gateway, raft, join, folder.path(), internet);
+                    launcher, id, gateway, raft, join, folder.path(), network);
         } catch (IOException e) {
             throw new DemoException("%s cannot be started: %s.".formatted(id, e.getMessage()), e);
         }
@@ -207,10 +206,10 @@ public final class ClusterPool implements AutoCloseable {
         await(
                 id + " to serve",
                 () -> {
-                    if (!member.process.alive()) {
+                    if (!member.process.isAlive()) {
                         throw new DemoException(
                                 "%s ended too early. It said:\n%s"
-                                        .formatted(id, member.process.lastWords()));
+                                        .formatted(id, member.process.outputTail()));
                     }
                     member.channel.resetConnectBackoff();
                     return group(id).filter(g -> !g.getLeaderId().isEmpty()).isPresent();
@@ -220,8 +219,8 @@ public final class ClusterPool implements AutoCloseable {
     /**
      * Starts workers, publishes a model, and waits until it is served.
      *
-     * @param count how many workers
-     * @param stages how many parts the model is cut into at least
+     * @param count the number of workers
+     * @param stages the minimum number of stages
      */
     public void serve(Path model, int count, int stages) throws InterruptedException {
         try {
@@ -229,7 +228,7 @@ public final class ClusterPool implements AutoCloseable {
             String coordinators = String.join(",", gateways());
             for (int i = 1; i <= count; i++) {
                 NodeProcess worker =
-                        NodeProcess.prepare(
+                        NodeProcess.worker(
                                 launcher,
                                 "worker-" + i,
                                 new DemoPool.WorkerConfig(count, 1),
@@ -241,21 +240,21 @@ public final class ClusterPool implements AutoCloseable {
                 worker.start();
                 workers.add(worker);
             }
-            await("the workers to report", () -> presentEverywhere() >= count);
+            await("the workers to report", () -> minConnectedWorkers() >= count);
             publication =
                     Publisher.publish(
                             model,
                             PublishOptions.local(gateways(), Time.system()).withMinStages(stages),
                             ProgressListener.NONE);
             modelId = publication.modelId();
-            await("the model to be served", () -> ids().stream().allMatch(this::ready));
+            await("the model to be served", () -> ids().stream().allMatch(this::isModelReady));
         } catch (IOException | StoreException e) {
             throw new DemoException(String.valueOf(e.getMessage()), e);
         }
     }
 
-    /** The fewest workers that any coordinator sees. */
-    private long presentEverywhere() {
+    /** The smallest number of connected workers that any coordinator reports. */
+    private long minConnectedWorkers() {
         return ids().stream()
                 .mapToLong(id ->
                         status(id).stream()
@@ -266,48 +265,48 @@ public final class ClusterPool implements AutoCloseable {
                 .orElse(0);
     }
 
-    private boolean ready(String id) {
+    private boolean isModelReady(String id) {
         try {
             ListModelsReply models =
                     ModelsGrpc.newBlockingStub(member(id).channel)
-                            .withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS)
+                            .withDeadlineAfter(CALL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
                             .list(ListModelsRequest.getDefaultInstance());
             Optional<ModelStatus> model =
                     models.getModelsList().stream()
-                            .filter(one -> one.getModelId().equals(modelId))
+                            .filter(status -> status.getModelId().equals(modelId))
                             .findFirst();
-            model.ifPresent(one -> blocks = one.getBlockCount());
+            model.ifPresent(status -> blockCount = status.getBlockCount());
             return model.map(ModelStatus::getReady).orElse(false);
         } catch (StatusRuntimeException e) {
             return false;
         }
     }
 
-    /** The group as one coordinator sees it; empty if it does not answer. */
+    /** The Raft group as one coordinator sees it; empty if it does not respond. */
     public Optional<GroupReply> group(String id) {
         try {
             return Optional.of(
                     ClusterGrpc.newBlockingStub(member(id).channel)
-                            .withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS)
+                            .withDeadlineAfter(CALL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
                             .group(GroupRequest.getDefaultInstance()));
         } catch (StatusRuntimeException e) {
             return Optional.empty();
         }
     }
 
-    /** The pool as one coordinator sees it; empty if it does not answer. */
+    /** The pool status as one coordinator sees it; empty if it does not respond. */
     public Optional<PoolStatus> status(String id) {
         try {
             return Optional.of(
                     PoolGrpc.newBlockingStub(member(id).channel)
-                            .withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS)
+                            .withDeadlineAfter(CALL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
                             .status(PoolStatusRequest.getDefaultInstance()));
         } catch (StatusRuntimeException e) {
             return Optional.empty();
         }
     }
 
-    /** Who leads, as most coordinators that answer say; empty if nobody does. */
+    /** The leader according to the first coordinator that knows one; empty if none does. */
     public String leader() {
         for (String id : ids()) {
             Optional<GroupReply> group = group(id);
@@ -325,14 +324,14 @@ public final class ClusterPool implements AutoCloseable {
         }
     }
 
-    /** Where their gateways listen, host:port. */
+    /** The gateway addresses as host:port. */
     public List<String> gateways() {
         synchronized (members) {
             return members.values().stream().map(member -> member.gateway).toList();
         }
     }
 
-    /** A coordinator's accounts and policy, with all that its operator may do. */
+    /** A stub for a coordinator's accounts and policy, authenticated with its operator key. */
     public AccountsBlockingStub accounts(String id) {
         String key =
                 HostKey.read(folder.path().resolve(id).resolve("coordinator"))
@@ -344,17 +343,16 @@ public final class ClusterPool implements AutoCloseable {
                 .withInterceptors(MetadataUtils.newAttachHeadersInterceptor(headers));
     }
 
-    /** Where a coordinator's gateway listens, {@code host:port}. */
+    /** A coordinator's gateway address as {@code host:port}. */
     public String gateway(String id) {
         return member(id).gateway;
     }
 
-    /** Has connections that failed tried again at once. */
+    /** Resets the connection backoff, so that failed channels reconnect immediately. */
     public void reconnect() {
         ids().forEach(id -> member(id).channel.resetConnectBackoff());
     }
 
-    /** A connection to a coordinator. */
     public Channel channel(String id) {
         return member(id).channel;
     }
@@ -364,9 +362,9 @@ public final class ClusterPool implements AutoCloseable {
         return modelId;
     }
 
-    /** How many blocks the published model has. */
-    public int blocks() {
-        return blocks;
+    /** The number of layers of the published model. */
+    public int blockCount() {
+        return blockCount;
     }
 
     private Member member(String id) {
@@ -387,12 +385,14 @@ public final class ClusterPool implements AutoCloseable {
         }
     }
 
-    private static void await(String what, BooleanSupplier done) throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_SECONDS);
-        while (!done.getAsBoolean()) {
-            if (System.nanoTime() > end) {
+    private static void await(String description, BooleanSupplier condition)
+            throws InterruptedException {
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_SECONDS);
+        while (!condition.getAsBoolean()) {
+            if (System.nanoTime() > deadline) {
                 throw new DemoException(
-                        "Waiting for %s took more than %d seconds.".formatted(what, START_SECONDS));
+                        "Waiting for %s took more than %d seconds."
+                                .formatted(description, START_SECONDS));
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
@@ -401,8 +401,8 @@ public final class ClusterPool implements AutoCloseable {
     @Override
     public void close() {
         synchronized (members) {
-            workers.forEach(NodeProcess::tellToEnd);
-            members.values().forEach(member -> member.process.tellToEnd());
+            workers.forEach(NodeProcess::requestStop);
+            members.values().forEach(member -> member.process.requestStop());
             workers.forEach(NodeProcess::close);
             members.values().forEach(member -> member.process.close());
             members.values().forEach(member -> member.channel.shutdownNow());

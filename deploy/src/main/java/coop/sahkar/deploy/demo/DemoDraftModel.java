@@ -16,7 +16,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** A draft model for the model of a demo. */
+/** Sets up a draft model for speculative decoding in a demo pool. */
 public final class DemoDraftModel implements AutoCloseable {
     private static final int START_SECONDS = 180;
     private static final int POLL_MILLIS = 50;
@@ -28,25 +28,25 @@ public final class DemoDraftModel implements AutoCloseable {
     }
 
     /**
-     * Publishes a draft model and waits until it guesses beside the head.
+     * Publishes a draft model and waits until the head has loaded it.
      *
-     * @param pool a demo that serves its model
+     * @param pool a demo pool that already serves its model
      * @param model a GGUF file
-     * @throws DemoException in a sentence, if that fails or takes too long
+     * @throws DemoException on failure or timeout
      */
-    public static DemoDraftModel give(DemoPool pool, Path model) throws InterruptedException {
+    public static DemoDraftModel publish(DemoPool pool, Path model) throws InterruptedException {
         try {
             PublishOptions options = PublishOptions.local(List.of(pool.address()), pool.time());
             DemoDraftModel draft =
                     new DemoDraftModel(Publisher.publish(model, options, ProgressListener.NONE));
-            boolean guesses = false;
+            boolean loaded = false;
             try {
-                set(pool, draft.publication.modelId());
-                await(pool);
-                guesses = true;
+                setDraftModel(pool, draft.publication.modelId());
+                awaitLoaded(pool);
+                loaded = true;
                 return draft;
             } finally {
-                if (!guesses) {
+                if (!loaded) {
                     draft.close();
                 }
             }
@@ -55,12 +55,12 @@ public final class DemoDraftModel implements AutoCloseable {
         }
     }
 
-    private static void set(DemoPool pool, String draftId) {
+    private static void setDraftModel(DemoPool pool, String draftId) {
         ManagedChannel channel = Transport.OPEN.to(pool.address(), PeerRule.COORDINATOR).build();
         try {
             String secret = HostKey.read(pool.folder().resolve("coordinator")).orElse("");
             var _ =
-                    OperatorStubs.over(channel, secret)
+                    OperatorStubs.accounts(channel, secret)
                             .setDraftModel(
                                     SetDraftModelRequest.newBuilder()
                                             .setModel(pool.modelId())
@@ -71,8 +71,8 @@ public final class DemoDraftModel implements AutoCloseable {
         }
     }
 
-    private static void await(DemoPool pool) throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_SECONDS);
+    private static void awaitLoaded(DemoPool pool) throws InterruptedException {
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_SECONDS);
         while (true) {
             List<ShardReport> shards =
                     pool.workers().stream()
@@ -82,7 +82,7 @@ public final class DemoDraftModel implements AutoCloseable {
             if (shards.stream().anyMatch(shard -> !shard.getDraftModel().isEmpty())) {
                 return;
             }
-            if (System.nanoTime() > end) {
+            if (System.nanoTime() > deadline) {
                 throw new DemoException(
                         "No draft model guesses after %d seconds. %s"
                                 .formatted(

@@ -1,14 +1,14 @@
 package coop.sahkar.deploy.demo;
 
-/** The demo cannot go on; the message is a sentence for the person who started it. */
+/** The demo cannot continue; the message is meant for the user. */
 public final class DemoException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    DemoException(String sentence) {
-        super(sentence);
+    DemoException(String message) {
+        super(message);
     }
 
-    DemoException(String sentence, Throwable cause) {
-        super(sentence, cause);
+    DemoException(String message, Throwable cause) {
+        super(message, cause);
     }
 }

@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A demo's temporary folder. Its name holds the process's id, so that the folder of a demo that was
- * killed is found and removed by the next one.
+ * A demo's temporary folder. Its name contains the process id, so that the next demo can find and
+ * delete the folder of one that was killed.
  */
 final class DemoFolder implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(DemoFolder.class);
@@ -28,9 +28,9 @@ final class DemoFolder implements AutoCloseable {
         this.path = path;
     }
 
-    /** Makes a new one under {@code parent}, and removes those of demos that are no more. */
-    static DemoFolder make(Path parent) throws IOException {
-        sweep(parent);
+    /** Creates a new folder under {@code parent} and deletes those of demos that have exited. */
+    static DemoFolder create(Path parent) throws IOException {
+        deleteStale(parent);
         return new DemoFolder(
                 Files.createTempDirectory(parent, PREFIX + ProcessHandle.current().pid() + "-"));
     }
@@ -44,7 +44,7 @@ final class DemoFolder implements AutoCloseable {
         delete(path);
     }
 
-    private static void sweep(Path parent) {
+    private static void deleteStale(Path parent) {
         try (DirectoryStream<Path> folders = Files.newDirectoryStream(parent, PREFIX + "*")) {
             for (Path folder : folders) {
                 Matcher name = NAME.matcher(String.valueOf(folder.getFileName()));
@@ -75,7 +75,7 @@ final class DemoFolder implements AutoCloseable {
 
         @Override
         public FileVisitResult visitFileFailed(Path file, IOException e) {
-            return FileVisitResult.CONTINUE; // gone already, or not ours to remove
+            return FileVisitResult.CONTINUE; // Already deleted, or owned by another user.
         }
 
         @Override

@@ -36,60 +36,61 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A pool that lives as long as the demo: a coordinator and its gateway in this process, workers in
- * processes of their own, and one model cut into a part for each.
+ * A temporary pool for demos and benchmarks: a coordinator and its gateway in this process, workers
+ * in child processes, and one model split across them.
  */
 public final class DemoPool implements AutoCloseable {
     /**
-     * What a worker lends beyond the model's weights, at least; a small model has use for no more.
+     * The minimum memory that a worker lends beyond the model's weights; a small model needs no
+     * more.
      */
-    private static final long LEAST_ROOM_BYTES = 512L << 20;
+    private static final long MIN_HEADROOM_BYTES = 512L << 20;
 
-    /** A worker has room for its own part and for one whose holder is lost. */
-    private static final int PARTS = 2;
+    /** Each worker has memory for its own shard and for that of a lost worker. */
+    private static final int SHARDS_PER_WORKER = 2;
 
     private static final String LOOPBACK = "127.0.0.1";
 
-    /** How many ports are tried, and how far they lie from each other. */
-    private static final int PORTS = 5;
+    /** How many ports are tried, and the step between them. */
+    private static final int PORT_ATTEMPTS = 5;
 
-    private static final int PORTS_APART = 10;
+    private static final int PORT_STEP = 10;
 
-    /** This machine, too, but what is sent there goes the long way. */
-    private static final String FAR = "127.0.0.2";
+    /** A second loopback address, on which the delay proxies listen. */
+    private static final String DELAYED_HOST = "127.0.0.2";
 
     private final DemoFolder folder;
     private final Coordinator coordinator;
     private final Gateway gateway;
     private final int kvPositions;
-    private final DemoPoolMonitor watch;
+    private final DemoPoolMonitor monitor;
 
-    /** Machines of their own for the workers; null when all share this one. */
-    private final @Nullable NamespaceNetwork internet;
+    /** Gives each worker its own network namespace; null if all share this machine's network. */
+    private final @Nullable NamespaceNetwork network;
 
     private final List<NodeProcess> workers = new ArrayList<>();
-    private final List<LatencyProxy> ways = new ArrayList<>();
+    private final List<LatencyProxy> delayProxies = new ArrayList<>();
     private @Nullable Publication publication;
     private String modelId = "";
     private boolean remoteCodecs;
 
     /**
-     * The workers of a demo.
+     * The configuration of a demo's workers.
      *
-     * @param workers how many
-     * @param threads that each computes with
-     * @param drainSeconds how long one that is told to leave may wait for its answers
-     * @param far whether what is sent to them may be {@linkplain DemoPool#delay delayed}
-     * @param llama folder of the llama.cpp release that they compute with; null: the bundled one
+     * @param workers the number of workers
+     * @param threads compute threads per worker
+     * @param drainSeconds the drain timeout
+     * @param delayable whether traffic to them can be {@linkplain DemoPool#setDelay delayed}
+     * @param llama the folder of the llama.cpp release to use; null for the bundled one
      */
     public record WorkerConfig(
-            int workers, int threads, int drainSeconds, boolean far, @Nullable Path llama) {
-        /** Workers close to each other. */
+            int workers, int threads, int drainSeconds, boolean delayable, @Nullable Path llama) {
+        /** Workers without delay proxies, using the bundled llama.cpp. */
         public WorkerConfig(int workers, int threads, int drainSeconds) {
             this(workers, threads, drainSeconds, false, null);
         }
 
-        /** Workers that leave at once: who ends the demo waits for nobody. */
+        /** Workers that exit without draining, so that the demo stops immediately. */
         public WorkerConfig(int workers, int threads) {
             this(workers, threads, 0);
         }
@@ -100,36 +101,36 @@ public final class DemoPool implements AutoCloseable {
             Coordinator coordinator,
             Gateway gateway,
             int kvPositions,
-            @Nullable NamespaceNetwork internet) {
+            @Nullable NamespaceNetwork network) {
         this.folder = folder;
         this.coordinator = coordinator;
         this.gateway = gateway;
         this.kvPositions = kvPositions;
-        this.watch = new DemoPoolMonitor(coordinator, this::firstDead);
-        this.internet = internet;
+        this.monitor = new DemoPoolMonitor(coordinator, this::checkWorkersAlive);
+        this.network = network;
     }
 
     /**
-     * Starts the coordinator; nobody works for it yet.
+     * Starts the coordinator, without workers.
      *
-     * @param policy of the pool
-     * @throws DemoException in a sentence, if it cannot be started
+     * @param policy the pool's policy
+     * @throws DemoException if it cannot be started
      */
     public static DemoPool start(Policy policy) {
         return start(policy, null, Time.system());
     }
 
     /**
-     * The same.
+     * Starts the coordinator, without workers.
      *
-     * @param internet gives each worker a machine of its own; null: all share this one
+     * @param network gives each worker its own network namespace; null to share this machine's
      * @param time the coordinator's clock; the workers get its timeout factor
      */
-    public static DemoPool start(Policy policy, @Nullable NamespaceNetwork internet, Time time) {
+    public static DemoPool start(Policy policy, @Nullable NamespaceNetwork network, Time time) {
         try {
-            DemoFolder folder = DemoFolder.make(Path.of(System.getProperty("java.io.tmpdir")));
+            DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")));
             try {
-                return start(folder, policy, internet, time);
+                return start(folder, policy, network, time);
             } catch (CoordinatorException | GatewayException e) {
                 folder.close();
                 throw new DemoException(String.valueOf(e.getMessage()), e);
@@ -140,17 +141,17 @@ public final class DemoPool implements AutoCloseable {
     }
 
     private static DemoPool start(
-            DemoFolder folder, Policy policy, @Nullable NamespaceNetwork internet, Time time) {
+            DemoFolder folder, Policy policy, @Nullable NamespaceNetwork network, Time time) {
         Coordinator coordinator =
                 Coordinator.start(
                         CoordinatorOptions.single("demo", folder.path().resolve("coordinator"))
                                 .withPolicy(policy),
                         time);
         try {
-            String host = internet == null ? LOOPBACK : internet.here();
-            Gateway gateway = gateway(coordinator, host);
+            String host = network == null ? LOOPBACK : network.localAddress();
+            Gateway gateway = startGateway(coordinator, host);
             coordinator.announce(host + ":" + gateway.port());
-            return new DemoPool(folder, coordinator, gateway, policy.kvPositions(), internet);
+            return new DemoPool(folder, coordinator, gateway, policy.kvPositions(), network);
         } catch (GatewayException e) {
             coordinator.close();
             throw e;
@@ -158,53 +159,64 @@ public final class DemoPool implements AutoCloseable {
     }
 
     /**
-     * At the default port or, where that is taken, at one of the next: a port of the system's
-     * choice is free in IPv4 alone, and many programs look for localhost in IPv6 first.
+     * Starts the gateway on the default port or one of the next few. An ephemeral port is the last
+     * resort: it is known to be free only in IPv4, and many programs resolve localhost to IPv6
+     * first.
      */
-    private static Gateway gateway(Coordinator coordinator, String host) {
-        GatewayOptions usual = GatewayOptions.defaults();
-        int first = usual.port();
-        int last = AotCacheRecorder.records() ? first : first + PORTS * PORTS_APART; // for people
-        for (int port = first; port < last; port += PORTS_APART) {
+    private static Gateway startGateway(Coordinator coordinator, String host) {
+        GatewayOptions defaults = GatewayOptions.defaults();
+        int first = defaults.port();
+        int last =
+                AotCacheRecorder.isTrainingRun()
+                        ? first
+                        : first
+                                + PORT_ATTEMPTS
+                                        * PORT_STEP; // Well-known ports are left to interactive
+                                                     // demos.
+        for (int port = first; port < last; port += PORT_STEP) {
             try {
-                return Gateway.start(coordinator, usual.at(host, port));
+                return Gateway.start(coordinator, defaults.withAddress(host, port));
             } catch (GatewayException _) {
-                // It is taken, perhaps by another demo.
+                // The port is in use, perhaps by another demo.
             }
         }
-        return Gateway.start(coordinator, usual.at(host, 0));
+        return Gateway.start(coordinator, defaults.withAddress(host, 0));
     }
 
     /**
-     * Starts workers, waits until all have reported, publishes the model, and waits until it is
-     * served.
+     * Starts the workers, waits until all have registered, publishes the model, and waits until it
+     * is served.
      *
      * @param launcher bin/sahkar of the distribution
      * @param model a GGUF file
-     * @param crew the workers to start
-     * @param stages how many parts the model is cut into at least
-     * @param step is told what is done next
-     * @throws DemoException in a sentence, if that fails or takes too long
+     * @param config the workers to start
+     * @param stages the minimum number of stages
+     * @param step receives progress messages
+     * @throws DemoException on failure or timeout
      */
     public void serve(
-            Path launcher, Path model, WorkerConfig crew, int stages, Consumer<String> step)
+            Path launcher, Path model, WorkerConfig config, int stages, Consumer<String> step)
             throws InterruptedException {
         try {
-            serve(launcher, LocalModel.open(model), crew, stages, step);
+            serve(launcher, LocalModel.open(model), config, stages, step);
         } catch (IOException e) {
             throw new DemoException(String.valueOf(e.getMessage()), e);
         }
     }
 
     /**
-     * The same with a model from elsewhere.
+     * Starts the workers and serves a model from any origin.
      *
-     * @param model is closed with the pool
+     * @param model closed together with the pool
      */
     public void serve(
-            Path launcher, ModelOrigin model, WorkerConfig crew, int stages, Consumer<String> step)
+            Path launcher,
+            ModelOrigin model,
+            WorkerConfig config,
+            int stages,
+            Consumer<String> step)
             throws InterruptedException {
-        startWorkers(launcher, model, crew, stages, step);
+        startWorkers(launcher, model, config, stages, step);
         publish(model, stages, step);
     }
 
@@ -214,24 +226,29 @@ public final class DemoPool implements AutoCloseable {
      * @return the llama.cpp release that they report
      */
     public String startWorkers(
-            Path launcher, ModelOrigin model, WorkerConfig crew, int stages, Consumer<String> step)
+            Path launcher,
+            ModelOrigin model,
+            WorkerConfig config,
+            int stages,
+            Consumer<String> step)
             throws InterruptedException {
         try {
             long bytes = model.model().fileBytes();
-            long memory = bytes + roomBytes(ModelSizes.of(model.model()), stages);
-            watch.expect(bytes);
-            step.accept("starting %d workers".formatted(crew.workers()));
-            for (int i = 1; i <= crew.workers(); i++) {
-                start(prepared(launcher, "worker-" + i, crew, memory));
+            long memory = bytes + headroomBytes(ModelSizes.of(model.model()), stages);
+            monitor.setModelBytes(bytes);
+            step.accept("starting %d workers".formatted(config.workers()));
+            for (int i = 1; i <= config.workers(); i++) {
+                start(prepareWorker(launcher, "worker-" + i, config, memory));
             }
-            watch.await("the workers to report", () -> watch.present() == crew.workers());
-            return watch.workers().getFirst().getHello().getLibrary();
+            monitor.await(
+                    "the workers to report", () -> monitor.connectedWorkers() == config.workers());
+            return monitor.workers().getFirst().getHello().getLibrary();
         } catch (IOException e) {
             throw new DemoException(String.valueOf(e.getMessage()), e);
         }
     }
 
-    /** The second half: publishes the model and waits until it is served. */
+    /** The second half of {@code serve}: publishes the model and waits until it is served. */
     public void publish(ModelOrigin model, int stages, Consumer<String> step)
             throws InterruptedException {
         try {
@@ -240,68 +257,69 @@ public final class DemoPool implements AutoCloseable {
             PublishOptions options =
                     PublishOptions.local(List.of(address()), coordinator.time())
                             .withMinStages(stages)
-                            .withSources(List.of(), model.needed())
+                            .withSources(List.of(), model.requiresServing())
                             .withBind(new InetSocketAddress(host(), 0), host());
             publication = Publisher.publish(model, options, ProgressListener.NONE);
             modelId = publication.modelId();
             publication.warning().ifPresent(step);
             step.accept("workers fetch and load their parts");
-            watch.await("the model to be served", this::whole, step);
+            monitor.await("the model to be served", this::isHealthy, step);
         } catch (StoreException e) {
             throw new DemoException(String.valueOf(e.getMessage()), e);
         }
     }
 
     /**
-     * For a pool that ends with its first answer: no second holders are made. Fetching and loading
-     * them would take the processors from that answer.
+     * Prevents replicas, for a pool that exits after one completion: downloading and loading them
+     * would take CPU time from it.
      */
     public void freezePlacement() {
         coordinator.freezePlacement();
     }
 
-    /** Makes workers that start from now on encode hidden states as separate machines do. */
+    /** Makes workers started later encode hidden states as they would between machines. */
     public void useRemoteCodecs() {
         remoteCodecs = true;
     }
 
-    /** What a worker lends for KV and buffers. */
-    private long roomBytes(ModelSizes sizes, int stages) {
+    /** The memory that a worker lends for KV caches and buffers. */
+    private long headroomBytes(ModelSizes sizes, int stages) {
         int blocks = sizes.blockBytes().size();
         long kvBytes = sizes.kvBytesPerPosition(new Span(0, blocks)) * kvPositions;
-        int parts = Math.min(PARTS, stages);
+        int shards = Math.min(SHARDS_PER_WORKER, stages);
         long buffers = sizes.buffers().bytes(true, kvPositions);
-        return Math.max(LEAST_ROOM_BYTES, parts * (kvBytes / stages + buffers));
+        return Math.max(MIN_HEADROOM_BYTES, shards * (kvBytes / stages + buffers));
     }
 
-    private NodeProcess prepared(Path launcher, String id, WorkerConfig crew, long memory)
+    private NodeProcess prepareWorker(Path launcher, String id, WorkerConfig config, long memory)
             throws IOException {
-        if (internet != null) {
-            internet.join(id);
+        if (network != null) {
+            network.addHost(id);
         }
-        List<String> options = new ArrayList<>(crew.far() ? far() : List.of());
-        if (crew.far() || remoteCodecs) {
+        List<String> options =
+                new ArrayList<>(config.delayable() ? delayProxyOptions() : List.of());
+        if (config.delayable() || remoteCodecs) {
             options.addAll(NodeProcess.REMOTE_CODECS);
         }
         options.add("--timeout-factor=" + coordinator.time().timeoutFactor());
-        return NodeProcess.prepare(
-                launcher, id, crew, address(), memory, folder.path(), internet, options);
+        return NodeProcess.worker(
+                launcher, id, config, address(), memory, folder.path(), network, options);
     }
 
-    /** Options of a worker that others reach by the long way. */
-    private List<String> far() throws IOException {
-        InetAddress here = InetAddress.getLoopbackAddress();
+    /** Opens a delay proxy and returns the worker options that route peers through it. */
+    private List<String> delayProxyOptions() throws IOException {
+        InetAddress loopback = InetAddress.getLoopbackAddress();
         int port = FreePort.pick();
-        ways.add(LatencyProxy.open(FAR, new InetSocketAddress(here, port)));
-        return List.of("--listen", LOOPBACK + ":" + port, "--advertise", FAR);
+        delayProxies.add(LatencyProxy.open(DELAYED_HOST, new InetSocketAddress(loopback, port)));
+        return List.of("--listen", LOOPBACK + ":" + port, "--advertise", DELAYED_HOST);
     }
 
     /**
-     * From now on what one worker sends to another, or this process to a worker, takes so long, and
-     * so does what comes back. Only for workers that are {@linkplain WorkerConfig#far far}.
+     * Sets the one-way delay, in both directions, of traffic to the workers from each other and
+     * from this process. Applies only to {@linkplain WorkerConfig#delayable delayable} workers.
      */
-    public void delay(long millis) {
-        ways.forEach(way -> way.takes(millis));
+    public void setDelay(long millis) {
+        delayProxies.forEach(proxy -> proxy.setDelayMillis(millis));
     }
 
     private synchronized void start(NodeProcess worker) throws IOException {
@@ -310,34 +328,34 @@ public final class DemoPool implements AutoCloseable {
     }
 
     /**
-     * Kills a worker without warning, as a power cut would.
+     * Kills a worker with SIGKILL, like a power cut.
      *
-     * @param id of a worker of this demo
+     * @param id a worker of this demo
      */
     public synchronized void kill(String id) {
         worker(id).kill();
     }
 
-    /** Tells a worker to leave, as Ctrl-C does. */
-    public void dismiss(String id) {
+    /** Sends SIGTERM, so that the worker drains as on Ctrl-C. */
+    public void terminate(String id) {
         signal(id, "TERM");
     }
 
-    /** Waits until a worker's process has ended. */
-    public void awaitGone(String id) throws InterruptedException {
-        watch.await(id + " to leave", () -> !alive(id));
+    /** Waits until a worker's process has exited. */
+    public void awaitExit(String id) throws InterruptedException {
+        monitor.await(id + " to leave", () -> !isAlive(id));
     }
 
-    private synchronized boolean alive(String id) {
-        return worker(id).alive();
+    private synchronized boolean isAlive(String id) {
+        return worker(id).isAlive();
     }
 
     /**
-     * Starts a killed worker again and waits until every worker serves all that it should.
+     * Restarts a killed worker and waits until the pool is healthy.
      *
-     * @throws DemoException in a sentence, if that fails or takes too long
+     * @throws DemoException on failure or timeout
      */
-    public void revive(String id) throws InterruptedException {
+    public void restart(String id) throws InterruptedException {
         try {
             synchronized (this) {
                 worker(id).start();
@@ -346,47 +364,47 @@ public final class DemoPool implements AutoCloseable {
             throw new DemoException(
                     "%s cannot be started again: %s.".formatted(id, e.getMessage()), e);
         }
-        watch.await(id + " to serve again", this::whole);
+        monitor.await(id + " to serve again", this::isHealthy);
     }
 
-    /** Stops a worker's process; it keeps its connections. */
+    /** Suspends a worker with SIGSTOP; its connections stay open. */
     public void pause(String id) {
         signal(id, "STOP");
     }
 
-    /** Lets a stopped worker go on, and waits until every worker serves all that it should. */
+    /** Resumes a suspended worker and waits until the pool is healthy. */
     public void resume(String id) throws InterruptedException {
         signal(id, "CONT");
-        watch.await(id + " to serve again", this::whole);
+        monitor.await(id + " to serve again", this::isHealthy);
     }
 
     /**
-     * From now on what one worker sends to another is lost; the way back stays. Only where each has
-     * a machine of its own.
+     * Drops all traffic from one worker to another, in that direction only. Requires network
+     * namespaces.
      */
-    public void cut(String from, String to) {
+    public void dropTraffic(String from, String to) {
         try {
-            network().drop(from, to);
+            requireNetwork().drop(from, to);
         } catch (IOException e) {
             throw new DemoException("The network cannot be cut: " + e.getMessage() + ".", e);
         }
     }
 
-    /** Lets everything through again, and waits until every worker serves all that it should. */
-    public void mend() throws InterruptedException {
+    /** Restores all traffic and waits until the pool is healthy. */
+    public void healNetwork() throws InterruptedException {
         try {
-            network().heal();
+            requireNetwork().heal();
         } catch (IOException e) {
             throw new DemoException("The network cannot be mended: " + e.getMessage() + ".", e);
         }
-        watch.await("the network to be whole", this::whole);
+        monitor.await("the network to be whole", this::isHealthy);
     }
 
-    private NamespaceNetwork network() {
-        if (internet == null) {
+    private NamespaceNetwork requireNetwork() {
+        if (network == null) {
             throw new IllegalStateException("the workers share one machine");
         }
-        return internet;
+        return network;
     }
 
     private synchronized void signal(String id, String name) {
@@ -397,14 +415,18 @@ public final class DemoPool implements AutoCloseable {
         }
     }
 
-    /** Waits until every worker serves one part and can be reached, and each has two holders. */
-    public void awaitSpares() throws InterruptedException {
-        watch.await("a second holder for every part", () -> whole() && watch.spared());
+    /**
+     * Waits until every worker is reachable and serves one shard, and every shard has at least two
+     * replicas.
+     */
+    public void awaitReplicas() throws InterruptedException {
+        monitor.await(
+                "a second holder for every part", () -> isHealthy() && monitor.isReplicated());
     }
 
-    /** Waits until every worker that is here has reported anew, and that it has no session. */
+    /** Waits until every connected worker has sent a fresh report without sessions. */
     public void awaitIdle() throws InterruptedException {
-        watch.awaitIdle();
+        monitor.awaitIdle();
     }
 
     private NodeProcess worker(String id) {
@@ -414,21 +436,23 @@ public final class DemoPool implements AutoCloseable {
                 .orElseThrow(() -> new DemoException(id + " is no worker of this demo."));
     }
 
-    /** Whether the model is served, every worker is here, and each serves all that it should. */
-    private boolean whole() {
-        return watch.whole(modelId);
+    /**
+     * True if the model is served and every worker is connected and serves all its assigned shards.
+     */
+    private boolean isHealthy() {
+        return monitor.isHealthy(modelId);
     }
 
-    /** Where the coordinator listens, host:port. */
+    /** The coordinator's address as host:port. */
     public String address() {
         return host() + ":" + gateway.port();
     }
 
     private String host() {
-        return internet == null ? LOOPBACK : internet.here();
+        return network == null ? LOOPBACK : network.localAddress();
     }
 
-    /** A new client of this pool, with the pool's timeout factor. */
+    /** Creates a client for this pool, with the pool's timeout factor. */
     public InferenceClient client() {
         return InferenceClient.builder()
                 .addresses(List.of(address()))
@@ -440,7 +464,7 @@ public final class DemoPool implements AutoCloseable {
         return coordinator.time();
     }
 
-    /** Where the gateway listens. */
+    /** The gateway's URL. */
     public String url() {
         return gateway.url();
     }
@@ -450,33 +474,33 @@ public final class DemoPool implements AutoCloseable {
         return modelId;
     }
 
-    /** The chain of workers as a picture. */
-    public String picture() {
-        List<RouteDiagram.Box> chain = new ArrayList<>();
+    /** Draws the route of workers as ASCII art. */
+    public String routeDiagram() {
+        List<RouteDiagram.Box> boxes = new ArrayList<>();
         for (WorkerStatus worker : workers()) {
             String id = worker.getHello().getWorkerId();
             for (ShardReport shard : worker.getShardsList()) {
-                if (DemoPoolMonitor.serves(shard)) {
+                if (DemoPoolMonitor.isServing(shard)) {
                     Span span = new Span(shard.getSpan().getFirst(), shard.getSpan().getEnd());
-                    chain.add(new RouteDiagram.Box(id, pid(id), span));
+                    boxes.add(new RouteDiagram.Box(id, pid(id), span));
                 }
             }
         }
-        chain.sort(Comparator.comparing(RouteDiagram.Box::span));
-        return RouteDiagram.draw(chain);
+        boxes.sort(Comparator.comparing(RouteDiagram.Box::span));
+        return RouteDiagram.draw(boxes);
     }
 
-    /** Where models and the like may be put for the time of the demo. */
+    /** A temporary folder for models and other files, deleted with the pool. */
     public Path folder() {
         return folder.path();
     }
 
-    /** Every worker as it last reported. */
+    /** The last reported status of every worker. */
     public List<WorkerStatus> workers() {
-        return watch.workers();
+        return monitor.workers();
     }
 
-    /** The last repairs of routes, newest first. */
+    /** The most recent route repairs, newest first. */
     public List<RepairStatus> repairs() {
         return coordinator.status().getRepairs().getLastList();
     }
@@ -490,12 +514,12 @@ public final class DemoPool implements AutoCloseable {
                 .orElse(0);
     }
 
-    private synchronized void firstDead() {
+    private synchronized void checkWorkersAlive() {
         for (NodeProcess worker : workers) {
-            if (!worker.alive()) {
+            if (!worker.isAlive()) {
                 throw new DemoException(
                         "%s ended too early. It said:\n%s"
-                                .formatted(worker.id(), worker.lastWords()));
+                                .formatted(worker.id(), worker.outputTail()));
             }
         }
     }
@@ -503,7 +527,7 @@ public final class DemoPool implements AutoCloseable {
     @Override
     public void close() {
         synchronized (this) {
-            workers.forEach(NodeProcess::tellToEnd);
+            workers.forEach(NodeProcess::requestStop);
             workers.forEach(NodeProcess::close);
         }
         if (publication != null) {
@@ -511,7 +535,7 @@ public final class DemoPool implements AutoCloseable {
         }
         gateway.close();
         coordinator.close();
-        ways.forEach(LatencyProxy::close);
+        delayProxies.forEach(LatencyProxy::close);
         folder.close();
     }
 }

@@ -17,76 +17,77 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
-/** Looks at a demo's pool, as its coordinator sees it, and waits for what it is to become. */
+/** Polls a demo pool's status on its coordinator and waits for conditions. */
 final class DemoPoolMonitor {
     private static final int POLL_MILLIS = 50;
 
     /**
-     * For what takes no longer with a larger model, on a machine that has much else to do; records
-     * are made in the background, when others have work for the processors. Who ends too early is
-     * noticed at once.
+     * The part of the timeout that does not depend on model size, generous enough for a busy
+     * machine. AOT training runs get more, since they run in the background. A process that exits
+     * is noticed immediately.
      */
-    private static final int PATIENCE_SECONDS = AotCacheRecorder.records() ? 600 : 180;
+    private static final int BASE_TIMEOUT_SECONDS = AotCacheRecorder.isTrainingRun() ? 600 : 180;
 
-    /** A slow disk, of which all workers read and write at once. */
+    /** The throughput of a slow disk that all workers use at once. */
     private static final long SLOWEST_BYTES_PER_SECOND = 8L << 20;
 
-    /** How often it is said how far the workers are. */
-    private static final long TELLING_NANOS = TimeUnit.SECONDS.toNanos(5);
+    private static final long PROGRESS_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-    /** A worker that was not heard of for longer has been stopped. */
-    private static final int MOST_SILENT_MILLIS = 2_500;
+    /** A worker that has been silent for longer is considered suspended. */
+    private static final int MAX_SILENT_MILLIS = 2_500;
 
-    /** How a worker must be reached for routes to lead through it. */
+    /** The reachability states in which a worker can be part of a route. */
     private static final Set<ReachState> ROUTABLE =
             EnumSet.of(ReachState.REACH_STATE_DIRECT, ReachState.REACH_STATE_RELAYED);
 
     private final Coordinator coordinator;
-    private final Runnable firstDead;
+    private final Runnable checkProcessesAlive;
     private volatile long modelBytes;
 
     /**
-     * @param firstDead throws if a process has ended that should not
+     * Creates the monitor.
+     *
+     * @param checkProcessesAlive throws if a process has exited unexpectedly
      */
-    DemoPoolMonitor(Coordinator coordinator, Runnable firstDead) {
+    DemoPoolMonitor(Coordinator coordinator, Runnable checkProcessesAlive) {
         this.coordinator = coordinator;
-        this.firstDead = firstDead;
+        this.checkProcessesAlive = checkProcessesAlive;
     }
 
-    /** The workers are to fetch and load so much. */
-    void expect(long bytes) {
+    /** Sets how many bytes the workers must download and load, which extends the timeout. */
+    void setModelBytes(long bytes) {
         modelBytes = bytes;
     }
 
     /**
-     * Waits, the longer the larger the model is.
+     * Waits for a condition, with a timeout that grows with the model size.
      *
-     * @throws DemoException in a sentence, if it takes too long
+     * @throws DemoException on timeout
      */
-    void await(String what, BooleanSupplier done) throws InterruptedException {
-        await(what, done, _ -> {});
+    void await(String description, BooleanSupplier condition) throws InterruptedException {
+        await(description, condition, _ -> {});
     }
 
     /**
-     * The same.
+     * Waits for a condition and reports progress.
      *
-     * @param step is told now and then how far the workers are
+     * @param step periodically receives a progress message
      */
-    void await(String what, BooleanSupplier done, Consumer<String> step)
+    void await(String description, BooleanSupplier condition, Consumer<String> step)
             throws InterruptedException {
-        long begun = System.nanoTime();
-        long seconds = PATIENCE_SECONDS + modelBytes / SLOWEST_BYTES_PER_SECOND;
-        long told = begun;
-        while (!done.getAsBoolean()) {
-            firstDead.run();
+        long startNanos = System.nanoTime();
+        long seconds = BASE_TIMEOUT_SECONDS + modelBytes / SLOWEST_BYTES_PER_SECOND;
+        long lastProgressNanos = startNanos;
+        while (!condition.getAsBoolean()) {
+            checkProcessesAlive.run();
             long now = System.nanoTime();
-            if (now - begun > TimeUnit.SECONDS.toNanos(seconds)) {
+            if (now - startNanos > TimeUnit.SECONDS.toNanos(seconds)) {
                 throw new DemoException(
                         "Waiting for %s took more than %d seconds.%s"
-                                .formatted(what, seconds, explanations()));
+                                .formatted(description, seconds, explanations()));
             }
-            if (now - told > TELLING_NANOS) {
-                told = now;
+            if (now - lastProgressNanos > PROGRESS_INTERVAL_NANOS) {
+                lastProgressNanos = now;
                 step.accept(progress());
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
@@ -94,24 +95,30 @@ final class DemoPoolMonitor {
     }
 
     private String progress() {
-        long here = 0;
-        long all = 0;
+        long doneBytes = 0;
+        long totalBytes = 0;
         int serving = 0;
-        int parts = 0;
+        int shards = 0;
         for (WorkerStatus worker : workers()) {
             for (ShardReport shard : worker.getShardsList()) {
-                here += shard.getBytesDone();
-                all += shard.getBytesTotal();
-                serving += serves(shard) ? 1 : 0;
-                parts++;
+                doneBytes += shard.getBytesDone();
+                totalBytes += shard.getBytesTotal();
+                serving += isServing(shard) ? 1 : 0;
+                shards++;
             }
         }
-        if (parts == 0) {
-            String why = explanations().strip();
-            return why.isEmpty() ? "waiting for workers" : why.replaceFirst("\\.$", "");
+        if (shards == 0) {
+            String explanation = explanations().strip();
+            return explanation.isEmpty()
+                    ? "waiting for workers"
+                    : explanation.replaceFirst("\\.$", "");
         }
         return "%s of %s fetched, %d of %d parts loaded"
-                .formatted(HumanFormat.bytes(here), HumanFormat.bytes(all), serving, parts);
+                .formatted(
+                        HumanFormat.bytes(doneBytes),
+                        HumanFormat.bytes(totalBytes),
+                        serving,
+                        shards);
     }
 
     private String explanations() {
@@ -119,60 +126,64 @@ final class DemoPoolMonitor {
         return String.join("", coordinator.models().stream().map(line).toList());
     }
 
-    /** Every worker as it last reported. */
+    /** The last reported status of every worker. */
     List<WorkerStatus> workers() {
         return coordinator.status().getWorkersList();
     }
 
-    /** How many workers are here. */
-    long present() {
+    long connectedWorkers() {
         return workers().stream().filter(WorkerStatus::getPresent).count();
     }
 
-    /** Whether the model is served, every worker is here, and each serves all that it should. */
-    boolean whole(String modelId) {
-        List<WorkerStatus> crew = workers();
+    /**
+     * True if the model is served and every worker is connected and serves all its assigned shards.
+     */
+    boolean isHealthy(String modelId) {
+        List<WorkerStatus> statuses = workers();
         return coordinator.models().stream()
                         .filter(model -> model.getModelId().equals(modelId))
                         .anyMatch(ModelStatus::getReady)
-                && crew.stream().allMatch(DemoPoolMonitor::settled);
+                && statuses.stream().allMatch(DemoPoolMonitor::servesAllAssigned);
     }
 
-    private static boolean settled(WorkerStatus worker) {
-        long serving = worker.getShardsList().stream().filter(DemoPoolMonitor::serves).count();
+    private static boolean servesAllAssigned(WorkerStatus worker) {
+        long serving = worker.getShardsList().stream().filter(DemoPoolMonitor::isServing).count();
         return worker.getPresent() && serving == worker.getAssignedCount();
     }
 
-    static boolean serves(ShardReport shard) {
+    static boolean isServing(ShardReport shard) {
         return shard.getState() == ShardState.SHARD_STATE_SERVING;
     }
 
-    /** Whether every worker serves one part and can be reached, and each part has two holders. */
-    boolean spared() {
-        Map<Integer, Integer> holders = new TreeMap<>();
+    /**
+     * True if every worker is reachable and holds one shard, and every shard has at least two
+     * replicas.
+     */
+    boolean isReplicated() {
+        Map<Integer, Integer> replicas = new TreeMap<>();
         for (WorkerStatus worker : workers()) {
             if (worker.getShardsCount() != 1 || !ROUTABLE.contains(worker.getReach())) {
                 return false;
             }
-            holders.merge(worker.getShards(0).getSpan().getFirst(), 1, Integer::sum);
+            replicas.merge(worker.getShards(0).getSpan().getFirst(), 1, Integer::sum);
         }
-        return holders.values().stream().allMatch(count -> count > 1);
+        return replicas.values().stream().allMatch(count -> count > 1);
     }
 
-    /** Waits until every worker that is here has reported anew, and that it has no session. */
+    /** Waits until every connected worker has sent a fresh report without sessions. */
     void awaitIdle() throws InterruptedException {
-        long begun = System.nanoTime();
-        long end = begun + TimeUnit.SECONDS.toNanos(PATIENCE_SECONDS);
-        while (busy(begun) && System.nanoTime() < end) {
+        long startNanos = System.nanoTime();
+        long deadline = startNanos + TimeUnit.SECONDS.toNanos(BASE_TIMEOUT_SECONDS);
+        while (isBusy(startNanos) && System.nanoTime() < deadline) {
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
     }
 
-    private boolean busy(long sinceNanos) {
+    private boolean isBusy(long sinceNanos) {
         long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - sinceNanos);
         return workers().stream()
                 .filter(WorkerStatus::getPresent)
-                .filter(worker -> worker.getSilentMillis() < MOST_SILENT_MILLIS)
+                .filter(worker -> worker.getSilentMillis() < MAX_SILENT_MILLIS)
                 .anyMatch(worker ->
                         worker.getSilentMillis() >= millis
                                 || worker.getShardsList().stream()

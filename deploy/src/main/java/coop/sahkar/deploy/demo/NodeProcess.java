@@ -13,21 +13,21 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A worker or coordinator in a process of its own, started as a person would start it. It holds the
- * reading end of a pipe from this process and ends when the pipe does, however this process ends.
+ * A worker or coordinator in a child process, started through the launcher as a user would. It
+ * exits when its stdin pipe closes, so it cannot outlive this process.
  */
 final class NodeProcess implements AutoCloseable {
-    /** Variables that the launcher reads, not a command. */
-    private static final Set<String> FOR_EACH_JVM =
+    /** Environment variables that the launcher reads, rather than a command. */
+    private static final Set<String> LAUNCHER_VARIABLES =
             Set.of(AotCacheRecorder.VARIABLE, "SAHKAR_JAVA_OPTS");
 
     /** Options that give a worker on loopback the codecs that separate machines negotiate. */
     static final List<String> REMOTE_CODECS =
             RingOptions.REMOTE_CODECS.stream().map(codec -> "--codec=" + codec).toList();
 
-    private static final int END_SECONDS = 5;
+    private static final int STOP_SECONDS = 5;
     private static final int SHOWN_LOG_LINES = 10;
-    private static final String SAME_SPEED = "1000000000";
+    private static final String DECLARED_SPEED = "1000000000";
 
     private final String id;
     private final ProcessBuilder command;
@@ -41,30 +41,30 @@ final class NodeProcess implements AutoCloseable {
     }
 
     /**
-     * Gets a worker ready to start.
+     * Prepares a worker process without starting it.
      *
      * @param launcher bin/sahkar of the distribution
      * @param id the worker's id
-     * @param crew what it has in common with the others
-     * @param coordinator where the coordinator listens
-     * @param memoryBytes what it lends
-     * @param folder for its data and its output
-     * @param internet where it has a machine of its own; null: it runs beside this process
-     * @param options of the command beyond those
+     * @param config the configuration shared by all workers
+     * @param coordinator the coordinator's address
+     * @param memoryBytes the memory to lend
+     * @param folder the parent folder for its data and output
+     * @param network provides its network namespace; null to share this machine's
+     * @param options additional command-line options
      */
-    static NodeProcess prepare(
+    static NodeProcess worker(
             Path launcher,
             String id,
-            DemoPool.WorkerConfig crew,
+            DemoPool.WorkerConfig config,
             String coordinator,
             long memoryBytes,
             Path folder,
-            @Nullable NamespaceNetwork internet,
+            @Nullable NamespaceNetwork network,
             List<String> options)
             throws IOException {
         Path data = Files.createDirectories(folder.resolve(id));
-        Path noSettings = data.resolve("settings.properties");
-        Files.createFile(noSettings);
+        Path emptySettings = data.resolve("settings.properties");
+        Files.createFile(emptySettings);
         Path log = data.resolve("output.txt");
         List<String> command = new ArrayList<>();
         command.add(launcher.toString());
@@ -75,41 +75,43 @@ final class NodeProcess implements AutoCloseable {
                         "--id",
                         id,
                         "--threads",
-                        Integer.toString(crew.threads())));
+                        Integer.toString(config.threads())));
         command.addAll(List.of("--coordinator", coordinator, "--data", data.toString()));
         command.addAll(List.of("--memory", Long.toString(memoryBytes)));
-        command.addAll(List.of("--speed", SAME_SPEED)); // measuring would take a second
-        command.addAll(List.of("--drain-timeout", Integer.toString(crew.drainSeconds())));
-        command.addAll(List.of("--config", noSettings.toString()));
-        if (!options.contains("--gpu")) { // all of them would take the same card's memory
+        command.addAll(
+                List.of("--speed", DECLARED_SPEED)); // Measuring the speed would take a second.
+        command.addAll(List.of("--drain-timeout", Integer.toString(config.drainSeconds())));
+        command.addAll(List.of("--config", emptySettings.toString()));
+        if (!options.contains(
+                "--gpu")) { // Otherwise all workers would compete for the same GPU's memory.
             command.addAll(List.of("--gpu", "off"));
         }
-        if (crew.llama() != null) {
-            command.addAll(List.of("--llama", crew.llama().toString()));
+        if (config.llama() != null) {
+            command.addAll(List.of("--llama", config.llama().toString()));
         }
         command.addAll(options);
-        if (internet != null) {
-            command.addAll(List.of("--listen", internet.address(id) + ":0"));
+        if (network != null) {
+            command.addAll(List.of("--listen", network.address(id) + ":0"));
             command.add("--expose-without-encryption");
         }
         ProcessBuilder builder =
-                new ProcessBuilder(internet == null ? command : internet.inside(id, command))
+                new ProcessBuilder(network == null ? command : network.inNamespace(id, command))
                         .redirectErrorStream(true)
                         .redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()));
-        forgetSettings(builder);
+        clearUserSettings(builder);
         return new NodeProcess(id, builder, log);
     }
 
     /**
-     * Gets a coordinator ready to start.
+     * Prepares a coordinator process without starting it.
      *
      * @param launcher bin/sahkar of the distribution
      * @param id the coordinator's id
-     * @param listen where its gateway listens, host:port
-     * @param raftListen where its log listens, host:port
-     * @param join a gateway of the pool to join; empty to begin one, or to go on
-     * @param folder for its data and its output
-     * @param internet where it has a machine of its own; null: it runs beside this process
+     * @param listen the gateway address, host:port
+     * @param raftListen the Raft address, host:port
+     * @param join a gateway of the pool to join; empty to create or resume a pool
+     * @param folder the parent folder for its data and output
+     * @param network provides its network namespace; null to share this machine's
      */
     static NodeProcess coordinator(
             Path launcher,
@@ -118,12 +120,12 @@ final class NodeProcess implements AutoCloseable {
             String raftListen,
             String join,
             Path folder,
-            @Nullable NamespaceNetwork internet)
+            @Nullable NamespaceNetwork network)
             throws IOException {
         Path data = Files.createDirectories(folder.resolve(id));
-        Path noSettings = data.resolve("settings.properties");
-        if (!Files.exists(noSettings)) {
-            Files.createFile(noSettings);
+        Path emptySettings = data.resolve("settings.properties");
+        if (!Files.exists(emptySettings)) {
+            Files.createFile(emptySettings);
         }
         Path log = data.resolve("output.txt");
         List<String> command = new ArrayList<>(List.of(launcher.toString(), "coordinator"));
@@ -132,31 +134,31 @@ final class NodeProcess implements AutoCloseable {
         }
         command.addAll(List.of("--exit-with-parent", "--id", id, "--listen", listen));
         command.addAll(List.of("--raft-listen", raftListen, "--data", data.toString()));
-        command.addAll(List.of("--config", noSettings.toString()));
-        if (internet != null) {
+        command.addAll(List.of("--config", emptySettings.toString()));
+        if (network != null) {
             command.add("--expose-without-encryption");
         }
         ProcessBuilder builder =
-                new ProcessBuilder(internet == null ? command : internet.inside(id, command))
+                new ProcessBuilder(network == null ? command : network.inNamespace(id, command))
                         .redirectErrorStream(true)
                         .redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()));
-        forgetSettings(builder);
+        clearUserSettings(builder);
         return new NodeProcess(id, builder, log);
     }
 
-    /** A person's own settings are not for these; what is for every JVM is. */
-    private static void forgetSettings(ProcessBuilder builder) {
+    /** Removes the user's {@code SAHKAR_} variables, except those that the launcher reads. */
+    private static void clearUserSettings(ProcessBuilder builder) {
         builder.environment()
                 .keySet()
-                .removeIf(name -> name.startsWith("SAHKAR_") && !FOR_EACH_JVM.contains(name));
+                .removeIf(name -> name.startsWith("SAHKAR_") && !LAUNCHER_VARIABLES.contains(name));
     }
 
-    /** Starts it; also once more, after it was killed. */
+    /** Starts the process, or restarts it after a kill. */
     void start() throws IOException {
         process = command.start();
     }
 
-    /** Ends it without warning. */
+    /** Kills the process with SIGKILL. */
     void kill() {
         if (process != null) {
             process.destroyForcibly();
@@ -164,9 +166,9 @@ final class NodeProcess implements AutoCloseable {
     }
 
     /**
-     * Sends it a signal by name, such as STOP or CONT.
+     * Sends a signal by name, such as STOP or CONT.
      *
-     * @throws IOException where there is no {@code kill} command
+     * @throws IOException if there is no {@code kill} command
      */
     void signal(String name) throws IOException {
         new ProcessBuilder("kill", "-" + name, Long.toString(pid())).start();
@@ -180,16 +182,16 @@ final class NodeProcess implements AutoCloseable {
         return process == null ? 0 : process.pid();
     }
 
-    boolean alive() {
+    boolean isAlive() {
         return process != null && process.isAlive();
     }
 
-    /** The last lines it printed, for when it ended too early. */
-    String lastWords() {
-        return lastWords(log);
+    /** The last lines of its output, for reporting an unexpected exit. */
+    String outputTail() {
+        return outputTail(log);
     }
 
-    static String lastWords(Path log) {
+    static String outputTail(Path log) {
         try {
             List<String> lines = Files.readAllLines(log, StandardCharsets.UTF_8);
             return String.join(
@@ -199,16 +201,16 @@ final class NodeProcess implements AutoCloseable {
         }
     }
 
-    /** Tells it to end, without waiting. */
-    void tellToEnd() {
+    /** Sends SIGTERM without waiting. */
+    void requestStop() {
         if (process != null) {
             process.destroy();
         }
     }
 
-    /** One whose start is recorded has that to write when it ends. */
-    private static int endSeconds() {
-        return AotCacheRecorder.records() ? AotCacheRecorder.WRITE_SECONDS : END_SECONDS;
+    /** Longer in an AOT training run, because the JVM writes its cache on exit. */
+    private static int stopTimeoutSeconds() {
+        return AotCacheRecorder.isTrainingRun() ? AotCacheRecorder.WRITE_SECONDS : STOP_SECONDS;
     }
 
     @Override
@@ -219,8 +221,8 @@ final class NodeProcess implements AutoCloseable {
         }
         running.destroy();
         try {
-            if (!running.waitFor(endSeconds(), TimeUnit.SECONDS)) {
-                running.destroyForcibly().waitFor(END_SECONDS, TimeUnit.SECONDS);
+            if (!running.waitFor(stopTimeoutSeconds(), TimeUnit.SECONDS)) {
+                running.destroyForcibly().waitFor(STOP_SECONDS, TimeUnit.SECONDS);
             }
         } catch (InterruptedException e) {
             running.destroyForcibly();

@@ -7,7 +7,7 @@ import io.grpc.Metadata;
 import io.grpc.stub.MetadataUtils;
 import java.util.concurrent.TimeUnit;
 
-/** How operators ask a coordinator. */
+/** Creates authenticated stubs for a coordinator's accounts service. */
 public final class OperatorStubs {
     private static final int TIMEOUT_SECONDS = 15;
     private static final Metadata.Key<String> AUTHORIZATION =
@@ -16,11 +16,11 @@ public final class OperatorStubs {
     private OperatorStubs() {}
 
     /**
-     * Calls over a channel, for the next seconds.
+     * Returns a stub whose deadline starts immediately, so it must be used within seconds.
      *
-     * @param secret of an operator's key; empty to show none
+     * @param secret an operator's API key; empty to send none
      */
-    public static AccountsBlockingStub over(ManagedChannel channel, String secret) {
+    public static AccountsBlockingStub accounts(ManagedChannel channel, String secret) {
         Metadata headers = new Metadata();
         if (!secret.isEmpty()) {
             headers.put(AUTHORIZATION, "Bearer " + secret);

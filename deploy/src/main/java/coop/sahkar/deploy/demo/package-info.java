@@ -1,4 +1,6 @@
-/** A whole pool on one machine: coordinator in this process, workers as child processes. */
+/**
+ * A complete pool on one machine: the coordinator in this process, the workers as child processes.
+ */
 @NullMarked
 package coop.sahkar.deploy.demo;
 

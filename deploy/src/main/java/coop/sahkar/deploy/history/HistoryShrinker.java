@@ -7,79 +7,85 @@ import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** Makes a history that no single copy could have gone through as small as it gets, for people. */
+/** Shrinks a non-linearizable history to a minimal counterexample. */
 public final class HistoryShrinker {
     private final String initial;
-    private final long mostSteps;
+    private final long maxSteps;
 
-    private HistoryShrinker(String initial, long mostSteps) {
+    private HistoryShrinker(String initial, long maxSteps) {
         this.initial = initial;
-        this.mostSteps = mostSteps;
+        this.maxSteps = maxSteps;
     }
 
     /**
-     * The smallest part that shows the fault: cut off behind the first answer that is too much, and
-     * without what is not needed.
+     * Truncates the history after the first response that makes it non-linearizable, then removes
+     * irrelevant operations.
      *
-     * @param operations of one register, not linearizable
-     * @param mostSteps for each look at a part
+     * @param operations the non-linearizable history of one register
+     * @param maxSteps the step limit of each linearizability check
      */
-    public static List<Operation> smallest(
-            String initial, List<Operation> operations, long mostSteps) {
-        HistoryShrinker culprit = new HistoryShrinker(initial, mostSteps);
-        return culprit.withoutTheRest(culprit.shortest(operations));
+    public static List<Operation> shrink(
+            String initial, List<Operation> operations, long maxSteps) {
+        HistoryShrinker shrinker = new HistoryShrinker(initial, maxSteps);
+        return shrinker.removeIrrelevant(shrinker.shortestPrefix(operations));
     }
 
-    /** For people, one line each, in milliseconds since the first call. */
-    public static String shown(List<Operation> operations) {
+    /** Formats one operation per line, with times in milliseconds since the first call. */
+    public static String format(List<Operation> operations) {
         long start = operations.stream().mapToLong(Operation::calledNanos).min().orElse(0);
         return operations.stream()
                 .sorted(Comparator.comparingLong(Operation::calledNanos))
-                .map(one -> "  " + one.since(start))
+                .map(operation -> "  " + operation.format(start))
                 .collect(Collectors.joining("\n"));
     }
 
-    private boolean bad(List<Operation> operations) {
-        return Linearizability.check(initial, operations, mostSteps) == Verdict.NO;
+    private boolean isViolation(List<Operation> operations) {
+        return Linearizability.check(initial, operations, maxSteps) == Verdict.NO;
     }
 
-    /** Whatever follows upon a fault does not mend it. */
-    private List<Operation> shortest(List<Operation> operations) {
-        List<Long> answers =
+    /**
+     * Finds the shortest violating prefix by binary search; later operations cannot undo a
+     * violation.
+     */
+    private List<Operation> shortestPrefix(List<Operation> operations) {
+        List<Long> returnTimes =
                 operations.stream()
                         .filter(Operation::acknowledged)
                         .map(Operation::returnedNanos)
                         .sorted()
                         .toList();
         int good = -1;
-        int bad = answers.size() - 1;
+        int bad = returnTimes.size() - 1;
         while (bad - good > 1) {
             int middle = (good + bad) / 2;
-            if (bad(until(operations, answers.get(middle)))) {
+            if (isViolation(prefixAt(operations, returnTimes.get(middle)))) {
                 bad = middle;
             } else {
                 good = middle;
             }
         }
-        return until(operations, answers.get(bad));
+        return prefixAt(operations, returnTimes.get(bad));
     }
 
-    /** As it looked at a moment. */
-    private static List<Operation> until(List<Operation> operations, long nanos) {
+    /** The history as it was at the given time. */
+    private static List<Operation> prefixAt(List<Operation> operations, long nanos) {
         return operations.stream()
-                .filter(one -> one.calledNanos() <= nanos)
-                .filter(one ->
-                        one.returnedNanos() <= nanos
-                                || !(one.action() instanceof RegisterAction.Read))
-                .map(one -> one.returnedNanos() <= nanos ? one : one.unanswered())
+                .filter(operation -> operation.calledNanos() <= nanos)
+                .filter(operation ->
+                        operation.returnedNanos() <= nanos
+                                || !(operation.action() instanceof RegisterAction.Read))
+                .map(operation ->
+                        operation.returnedNanos() <= nanos
+                                ? operation
+                                : operation.withoutResponse())
                 .toList();
     }
 
     /**
-     * Leaves out reads, and writes whose value nobody sees: that mends a history or leaves it as it
-     * is, but never breaks one. Many at once first, then one by one.
+     * Removes reads and unobserved writes, in large chunks first and then one by one. Such a
+     * removal can make a history linearizable, but never introduces a violation.
      */
-    private List<Operation> withoutTheRest(List<Operation> operations) {
+    private List<Operation> removeIrrelevant(List<Operation> operations) {
         List<Operation> kept =
                 operations.stream()
                         .sorted(Comparator.comparingLong(Operation::calledNanos))
@@ -87,7 +93,7 @@ public final class HistoryShrinker {
         int size = Math.max(1, kept.size() / 2);
         while (true) {
             int before = kept.size();
-            kept = withoutParts(kept, size);
+            kept = removeChunks(kept, size);
             if (size > 1) {
                 size /= 2;
             } else if (kept.size() == before) {
@@ -96,15 +102,15 @@ public final class HistoryShrinker {
         }
     }
 
-    private List<Operation> withoutParts(List<Operation> operations, int size) {
+    private List<Operation> removeChunks(List<Operation> operations, int size) {
         List<Operation> kept = operations;
         int from = 0;
         while (from < kept.size()) {
             int to = Math.min(kept.size(), from + size);
-            List<Operation> without = new ArrayList<>(kept.subList(0, from));
-            without.addAll(kept.subList(to, kept.size()));
-            if (needless(kept.subList(from, to), without) && bad(without)) {
-                kept = without;
+            List<Operation> remaining = new ArrayList<>(kept.subList(0, from));
+            remaining.addAll(kept.subList(to, kept.size()));
+            if (isUnobserved(kept.subList(from, to), remaining) && isViolation(remaining)) {
+                kept = remaining;
             } else {
                 from = to;
             }
@@ -112,11 +118,11 @@ public final class HistoryShrinker {
         return kept;
     }
 
-    /** Whether none of the others saw what these gave. */
-    private static boolean needless(List<Operation> some, List<Operation> others) {
-        Set<String> values = Linearizability.seenBy(others);
-        return some.stream()
-                .map(one -> Linearizability.given(one.action()))
-                .noneMatch(given -> given != null && values.contains(given));
+    /** True if none of the other operations observed a value that these wrote. */
+    private static boolean isUnobserved(List<Operation> chunk, List<Operation> others) {
+        Set<String> values = Linearizability.observedValues(others);
+        return chunk.stream()
+                .map(operation -> Linearizability.writtenValue(operation.action()))
+                .noneMatch(written -> written != null && values.contains(written));
     }
 }

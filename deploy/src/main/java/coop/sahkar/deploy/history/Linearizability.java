@@ -12,103 +12,110 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Looks for an order of all operations on a register that one copy of it could have gone through,
- * each taking effect at a moment between its call and its answer. The search is that of Wing and
- * Gong, with what Lowe added: a set of operations done and the value they led to is tried once.
+ * Checks whether a register's history is linearizable: whether some sequential order explains all
+ * operations, each taking effect between its call and its response. Uses the Wing and Gong search
+ * with Lowe's memoization, which visits each combination of linearized set and value once.
  *
- * <p>Registers are independent, and a history is linearizable if that of each register is; so each
- * is looked at for itself. An operation without an answer may be done at any time since its call,
- * or never. One whose value nobody ever saw is left out: where it fits in, nothing changes without
- * it.
+ * <p>Linearizability is compositional, so each register is checked separately. An operation without
+ * a response may take effect at any time after its call, or never. If its value was never observed,
+ * it is dropped, since omitting it cannot change the result.
  */
 public final class Linearizability {
-    /** What was found. */
+    /** The result of a check. */
     public enum Verdict {
-        /** There is such an order. */
+        /** The history is linearizable. */
         YES,
-        /** There is none. */
+        /** The history is not linearizable. */
         NO,
-        /** None was found in the steps that were allowed. */
+        /** The search reached its step limit. */
         UNDECIDED
     }
 
-    /** Calls at one time for which there is room at once. */
-    private static final int FEW = 16;
+    /** The initial capacity for concurrent operations. */
+    private static final int INITIAL_CANDIDATES = 16;
 
-    private final Operation[] known; // by call
-    private final Operation[] open; // without an answer
-    private final BitSet done = new BitSet();
-    private final BitSet used = new BitSet();
-    private final Set<State> seen = new HashSet<>();
+    private final Operation[] completed; // sorted by call time
+    private final Operation[] pending; // without a response
+    private final BitSet linearized = new BitSet();
+    private final BitSet usedPending = new BitSet();
+    private final Set<State> visited = new HashSet<>();
     private String value;
-    private int first; // those before it are done
-    private int left;
+    private int first; // all earlier completed operations are linearized
+    private int remaining;
 
-    /** What leads to the same future. */
-    private record State(int first, BitSet done, BitSet used, String value) {}
+    /** The memoization key: equal states have the same possible continuations. */
+    private record State(int first, BitSet linearized, BitSet usedPending, String value) {}
 
-    /** A choice, and what it was made from. */
+    /**
+     * A backtracking point: the candidates, the next one to try, and the value before the choice.
+     */
     private static final class Node {
         final int[] candidates;
-        final String before;
+        final String valueBefore;
         int next;
 
-        Node(int[] candidates, String before) {
+        Node(int[] candidates, String valueBefore) {
             this.candidates = candidates;
-            this.before = before;
+            this.valueBefore = valueBefore;
         }
     }
 
     private Linearizability(String initial, List<Operation> operations) {
         Comparator<Operation> byCall = Comparator.comparingLong(Operation::calledNanos);
-        this.known =
+        this.completed =
                 operations.stream()
                         .filter(Operation::acknowledged)
                         .sorted(byCall)
                         .toArray(Operation[]::new);
-        this.open = seenOpen(operations);
+        this.pending = observedPending(operations);
         this.value = initial;
-        this.left = known.length;
+        this.remaining = completed.length;
     }
 
     /**
-     * Judges the history of one register.
+     * Checks the history of one register.
      *
-     * @param initial its value before
+     * @param initial the register's initial value
      * @param operations in any order
-     * @param mostSteps after how many the search is given up
+     * @param maxSteps the step limit of the search
      */
-    public static Verdict check(String initial, List<Operation> operations, long mostSteps) {
-        return new Linearizability(initial, operations).search(mostSteps);
+    public static Verdict check(String initial, List<Operation> operations, long maxSteps) {
+        return new Linearizability(initial, operations).search(maxSteps);
     }
 
-    /** Unanswered ones of which somebody saw the value. */
-    private static Operation[] seenOpen(List<Operation> operations) {
+    /**
+     * The operations without a response whose value was observed, directly or through other such
+     * operations.
+     */
+    private static Operation[] observedPending(List<Operation> operations) {
         List<Operation> needed =
                 new ArrayList<>(operations.stream().filter(Operation::acknowledged).toList());
         List<Operation> unanswered =
-                new ArrayList<>(operations.stream().filter(one -> !one.acknowledged()).toList());
-        List<Operation> open = new ArrayList<>();
+                new ArrayList<>(
+                        operations.stream()
+                                .filter(operation -> !operation.acknowledged())
+                                .toList());
+        List<Operation> pending = new ArrayList<>();
         boolean more = true;
         while (more) {
-            Set<String> values = seenBy(needed);
+            Set<String> values = observedValues(needed);
             List<Operation> found =
                     unanswered.stream()
-                            .filter(one -> values.contains(given(one.action())))
+                            .filter(operation -> values.contains(writtenValue(operation.action())))
                             .toList();
             unanswered.removeAll(found);
             needed.addAll(found);
-            open.addAll(found);
+            pending.addAll(found);
             more = !found.isEmpty();
         }
-        return open.toArray(Operation[]::new);
+        return pending.toArray(Operation[]::new);
     }
 
-    /** The values that must have been there for these. */
-    static Set<String> seenBy(List<Operation> operations) {
+    /** The values that these operations observed. */
+    static Set<String> observedValues(List<Operation> operations) {
         Set<String> values = new HashSet<>();
-        for (Operation one : operations) {
-            switch (one.action()) {
+        for (Operation operation : operations) {
+            switch (operation.action()) {
                 case RegisterAction.Read(String value) -> values.add(value);
                 case RegisterAction.Swap(String expected, _) -> values.add(expected);
                 case RegisterAction.Write _ -> {}
@@ -117,8 +124,8 @@ public final class Linearizability {
         return values;
     }
 
-    /** Which value is there afterwards because of it; null for a read. */
-    static @Nullable String given(RegisterAction action) {
+    /** The value that the action writes; null for a read. */
+    static @Nullable String writtenValue(RegisterAction action) {
         return switch (action) {
             case RegisterAction.Read _ -> null;
             case RegisterAction.Write(String value) -> value;
@@ -126,11 +133,11 @@ public final class Linearizability {
         };
     }
 
-    private Verdict search(long mostSteps) {
+    private Verdict search(long maxSteps) {
         Deque<Node> path = new ArrayDeque<>();
         path.push(new Node(candidates(), value));
-        for (long step = 0; left > 0; step++) {
-            if (step >= mostSteps) {
+        for (long step = 0; remaining > 0; step++) {
+            if (step >= maxSteps) {
                 return Verdict.UNDECIDED;
             }
             Node node = path.element();
@@ -140,65 +147,66 @@ public final class Linearizability {
                     return Verdict.NO;
                 }
                 undo(path.element());
-            } else if (take(node.candidates[node.next++])) {
+            } else if (tryApply(node.candidates[node.next++])) {
                 path.push(new Node(candidates(), value));
             }
         }
         return Verdict.YES;
     }
 
-    /** A candidate by its number: those without an answer come below zero. */
-    private Operation at(int candidate) {
-        return candidate >= 0 ? known[candidate] : open[~candidate];
+    /** Resolves a candidate index; negative indexes ({@code ~i}) denote pending operations. */
+    private Operation operationAt(int candidate) {
+        return candidate >= 0 ? completed[candidate] : pending[~candidate];
     }
 
     /**
-     * What may come next: whatever was called before the first answer that is still to come. A read
-     * of the value as it is comes first and needs no other choice beside it: it changes nothing.
+     * The operations that may be linearized next: those called before the earliest outstanding
+     * response. A read of the current value changes nothing, so it is returned as the only
+     * candidate.
      */
     private int[] candidates() {
         long bound = Operation.NEVER;
-        for (int i = first; i < known.length && known[i].calledNanos() <= bound; i++) {
-            if (!done.get(i)) {
-                bound = Math.min(bound, known[i].returnedNanos());
+        for (int i = first; i < completed.length && completed[i].calledNanos() <= bound; i++) {
+            if (!linearized.get(i)) {
+                bound = Math.min(bound, completed[i].returnedNanos());
             }
         }
-        int[] all = new int[open.length + FEW];
+        int[] result = new int[pending.length + INITIAL_CANDIDATES];
         int count = 0;
-        for (int i = first; i < known.length && known[i].calledNanos() <= bound; i++) {
-            if (!done.get(i)) {
-                if (known[i].action().equals(new RegisterAction.Read(value))) {
+        for (int i = first; i < completed.length && completed[i].calledNanos() <= bound; i++) {
+            if (!linearized.get(i)) {
+                if (completed[i].action().equals(new RegisterAction.Read(value))) {
                     return new int[] {i};
                 }
-                if (count == all.length - open.length) {
-                    all = Arrays.copyOf(all, count * 2 + open.length);
+                if (count == result.length - pending.length) {
+                    result = Arrays.copyOf(result, count * 2 + pending.length);
                 }
-                all[count++] = i;
+                result[count++] = i;
             }
         }
-        for (int i = 0; i < open.length; i++) {
-            if (!used.get(i) && open[i].calledNanos() <= bound) {
-                all[count++] = ~i;
+        for (int i = 0; i < pending.length; i++) {
+            if (!usedPending.get(i) && pending[i].calledNanos() <= bound) {
+                result[count++] = ~i;
             }
         }
-        return Arrays.copyOf(all, count);
+        return Arrays.copyOf(result, count);
     }
 
-    /** Does one, if it can be done now and leads somewhere new. */
-    private boolean take(int candidate) {
-        String next = after(at(candidate).action());
+    /** Linearizes a candidate if it is legal and leads to an unvisited state. */
+    private boolean tryApply(int candidate) {
+        String next = valueAfter(operationAt(candidate).action());
         if (next == null) {
             return false;
         }
         int firstBefore = first;
         String valueBefore = value;
         mark(candidate, true);
-        while (done.get(first)) {
+        while (linearized.get(first)) {
             first++;
         }
         value = next;
-        BitSet rest = done.get(first, known.length);
-        if (seen.add(new State(first, rest, (BitSet) used.clone(), value))) {
+        BitSet rest = linearized.get(first, completed.length);
+        if (visited.add(new State(first, rest, (BitSet) usedPending.clone(), value))) {
             return true;
         }
         mark(candidate, false);
@@ -213,20 +221,20 @@ public final class Linearizability {
         if (candidate >= 0) {
             first = Math.min(first, candidate);
         }
-        value = node.before;
+        value = node.valueBefore;
     }
 
-    private void mark(int candidate, boolean as) {
+    private void mark(int candidate, boolean applied) {
         if (candidate >= 0) {
-            done.set(candidate, as);
-            left += as ? -1 : 1;
+            linearized.set(candidate, applied);
+            remaining += applied ? -1 : 1;
         } else {
-            used.set(~candidate, as);
+            usedPending.set(~candidate, applied);
         }
     }
 
-    /** The value after an action; null if it cannot come out so now. */
-    private @Nullable String after(RegisterAction action) {
+    /** The value after the action; null if the action contradicts the current value. */
+    private @Nullable String valueAfter(RegisterAction action) {
         return switch (action) {
             case RegisterAction.Read(String read) -> read.equals(value) ? value : null;
             case RegisterAction.Write(String written) -> written;

@@ -3,28 +3,29 @@ package coop.sahkar.deploy.history;
 /**
  * One operation on one register.
  *
- * @param by which client, through which coordinator, for people
- * @param action what was done; of one without an answer, what it would have done
- * @param calledNanos when it was called, by the one clock of all clients
- * @param returnedNanos when its answer came; {@link #NEVER} if it may take effect at any time since
+ * @param client the client and its coordinator, for reports
+ * @param action what it did or, without a response, what it would have done
+ * @param calledNanos the call time, on the clock shared by all clients
+ * @param returnedNanos the response time; {@link #NEVER} if it may take effect at any time after
  *     its call, or not at all
  */
-public record Operation(String by, RegisterAction action, long calledNanos, long returnedNanos) {
-    /** No answer that says what happened. */
+public record Operation(
+        String client, RegisterAction action, long calledNanos, long returnedNanos) {
+    /** The response time of an operation whose outcome is unknown. */
     public static final long NEVER = Long.MAX_VALUE;
 
-    /** Whether it took effect for certain. */
+    /** True if the operation definitely took effect. */
     public boolean acknowledged() {
         return returnedNanos != NEVER;
     }
 
-    Operation unanswered() {
-        return new Operation(by, action, calledNanos, NEVER);
+    Operation withoutResponse() {
+        return new Operation(client, action, calledNanos, NEVER);
     }
 
-    /** For people, with times since a moment. */
-    String since(long startNanos) {
-        String what =
+    /** Formats the operation, with times relative to {@code startNanos}. */
+    String format(long startNanos) {
+        String description =
                 switch (action) {
                     case RegisterAction.Read(String value) -> "reads " + value;
                     case RegisterAction.Write(String value) -> "writes " + value;
@@ -34,7 +35,8 @@ public record Operation(String by, RegisterAction action, long calledNanos, long
         double called = (calledNanos - startNanos) / 1e6;
         return acknowledged()
                 ? "%s %s, %.1f to %.1f ms"
-                        .formatted(by, what, called, (returnedNanos - startNanos) / 1e6)
-                : "%s %s, from %.1f ms on, with no answer until then".formatted(by, what, called);
+                        .formatted(client, description, called, (returnedNanos - startNanos) / 1e6)
+                : "%s %s, from %.1f ms on, with no answer until then"
+                        .formatted(client, description, called);
     }
 }

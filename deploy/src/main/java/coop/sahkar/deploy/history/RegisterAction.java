@@ -1,13 +1,13 @@
 package coop.sahkar.deploy.history;
 
-/** What was done to a register, with what came out of it. */
+/** An action on a register, together with its result. */
 public sealed interface RegisterAction {
-    /** It was seen to have a value; a swap that was refused has seen one too. */
+    /** A read that observed this value; a rejected swap also counts as one. */
     record Read(String value) implements RegisterAction {}
 
-    /** It was given a value. */
+    /** An unconditional write. */
     record Write(String value) implements RegisterAction {}
 
-    /** It was given a value because it had the expected one. */
+    /** A successful compare-and-swap. */
     record Swap(String expected, String value) implements RegisterAction {}
 }

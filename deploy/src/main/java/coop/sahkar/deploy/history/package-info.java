@@ -1,5 +1,5 @@
 /**
- * What clients asked of replicated registers and heard, and whether one copy could have said it.
+ * Histories of client operations on replicated registers, and a linearizability checker for them.
  */
 @NullMarked
 package coop.sahkar.deploy.history;

@@ -24,99 +24,101 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Judges answers by a pool that nothing happens to: it gives an answer once more, under a grammar
- * that allows no other text, and tells how likely each token was. That takes as long as the answer.
+ * Verifies a completion on a healthy pool: regenerates it under a grammar that allows only that
+ * text, and reads each token's logprobs. This takes as long as the original generation.
  */
 public final class CompletionVerifier {
-    /** The chosen token and so many candidates are told. */
-    private static final int CHANCES = 1 + 20;
+    /** The chosen token plus the top 20 alternatives. */
+    private static final int LOGPROBS = 1 + 20;
 
-    /** The same text may be cut into a few tokens more. */
+    /** The same text may be tokenized into a few more tokens. */
     private static final int SPARE_TOKENS = 8;
 
-    private static final int PATIENCE_MINUTES = 10;
+    private static final int TIMEOUT_MINUTES = 10;
 
-    /** Behind the text, in the grammar. */
-    private static final String ANYTHING = " [^\\x00]*";
+    /** A grammar suffix that matches any text. */
+    private static final String ANY_SUFFIX = " [^\\x00]*";
 
     private final Channel coordinator;
 
     /**
-     * @param coordinator one that serves the model, which may be another pool's
+     * Creates a verifier.
+     *
+     * @param coordinator any coordinator that serves the model, possibly of another pool
      */
     public CompletionVerifier(Channel coordinator) {
         this.coordinator = coordinator;
     }
 
     /**
-     * Judges an answer. The pool is only asked where the texts differ.
+     * Judges a completion; queries the pool only if the text differs from the baseline.
      *
-     * @param asked for a greedy answer, without tools or format
-     * @param known what was answered to it when nothing happened
-     * @throws VerificationException in a sentence, if the pool does not answer
+     * @param original the original request: greedy, without tools or a response format
+     * @param baseline its completion without faults
+     * @throws VerificationException if the pool does not reproduce the text
      */
-    public Verdict judge(InferenceRequest asked, String known, Completion answer) {
-        if (answer.text().equals(known)) {
+    public Verdict judge(InferenceRequest original, String baseline, Completion completion) {
+        if (completion.text().equals(baseline)) {
             return new Verdict.Same();
         }
-        String text = DivergenceJudge.judged(answer.text());
+        String text = DivergenceJudge.validPrefix(completion.text());
         boolean ended =
-                answer.finishReason() == Completion.FinishReason.STOP && text.equals(answer.text());
-        GenerateRequest.Builder again =
-                question(asked)
-                        .setMaxTokens(answer.usage().completionTokens() + SPARE_TOKENS)
+                completion.finishReason() == Completion.FinishReason.STOP
+                        && text.equals(completion.text());
+        GenerateRequest.Builder replay =
+                toGenerateRequest(original)
+                        .setMaxTokens(completion.usage().completionTokens() + SPARE_TOKENS)
                         .setWithoutDrafts(true);
-        List<TokenMargin> choices =
-                retell(again, text, ended)
-                        .or(() -> retell(again, text, false))
+        List<TokenMargin> margins =
+                rescore(replay, text, ended)
+                        .or(() -> rescore(replay, text, false))
                         .orElseThrow(() ->
                                 new VerificationException(
                                         "The pool did not say the answer again."));
-        return DivergenceJudge.judge(known, answer.text(), choices);
+        return DivergenceJudge.judge(baseline, completion.text(), margins);
     }
 
     /**
-     * The same where several texts are known: beside the one that the answer goes along with the
-     * longest.
+     * Judges a completion against the baseline with which it shares the longest prefix.
      *
-     * @param known at least one
+     * @param baseline at least one baseline
      */
-    public Verdict judge(InferenceRequest asked, List<String> known, Completion answer) {
+    public Verdict judge(InferenceRequest original, List<String> baseline, Completion completion) {
         String nearest =
-                known.stream()
-                        .max(Comparator.comparingInt(text -> common(text, answer.text())))
+                baseline.stream()
+                        .max(
+                                Comparator.comparingInt(
+                                        text -> commonPrefixLength(text, completion.text())))
                         .orElseThrow();
-        return judge(asked, nearest, answer);
+        return judge(original, nearest, completion);
     }
 
-    /** How many characters two texts begin with alike. */
-    private static int common(String one, String other) {
-        int parted = Arrays.mismatch(one.toCharArray(), other.toCharArray());
-        return parted < 0 ? one.length() : parted;
+    private static int commonPrefixLength(String first, String second) {
+        int mismatch = Arrays.mismatch(first.toCharArray(), second.toCharArray());
+        return mismatch < 0 ? first.length() : mismatch;
     }
 
     /**
-     * Has an answer given once more.
+     * Regenerates a text with logprobs.
      *
-     * @param ended whether to ask, too, how likely it was to end there; the pool may say anything
-     *     behind the text then
-     * @return its tokens; nothing if the last one went on beyond the text
+     * @param ended whether to also score ending there; the grammar then allows any continuation
+     * @return the margin of each token; empty if the last token extends beyond the text
      */
-    private Optional<List<TokenMargin>> retell(
+    private Optional<List<TokenMargin>> rescore(
             GenerateRequest.Builder request, String text, boolean ended) {
         SamplingMessage sampling =
                 SamplingMessage.newBuilder()
-                        .setChances(CHANCES)
-                        .setGrammar("root ::= " + literal(text) + (ended ? ANYTHING : ""))
+                        .setChances(LOGPROBS)
+                        .setGrammar("root ::= " + grammarLiteral(text) + (ended ? ANY_SUFFIX : ""))
                         .build();
-        int due = text.getBytes(StandardCharsets.UTF_8).length;
+        int expectedBytes = text.getBytes(StandardCharsets.UTF_8).length;
         try (Context.CancellableContext call = Context.current().withCancellation()) {
             return call.call(() -> {
                 Iterator<GenerationEvent> events =
                         GenerationGrpc.newBlockingStub(coordinator)
-                                .withDeadlineAfter(PATIENCE_MINUTES, TimeUnit.MINUTES)
+                                .withDeadlineAfter(TIMEOUT_MINUTES, TimeUnit.MINUTES)
                                 .generate(request.setSampling(sampling).build());
-                return read(events, due, ended);
+                return read(events, expectedBytes, ended);
             });
         } catch (Exception e) {
             throw new VerificationException("An answer cannot be judged: " + e.getMessage(), e);
@@ -124,74 +126,81 @@ public final class CompletionVerifier {
     }
 
     private static Optional<List<TokenMargin>> read(
-            Iterator<GenerationEvent> events, int due, boolean ended) {
-        List<TokenMargin> choices = new ArrayList<>();
-        int told = 0;
+            Iterator<GenerationEvent> events, int expectedBytes, boolean ended) {
+        List<TokenMargin> margins = new ArrayList<>();
+        int receivedBytes = 0;
         while (events.hasNext()) {
             GenerationEvent event = events.next();
             if (event.hasFailed()) {
                 throw new VerificationException(event.getFailed().getProblem().getMessage());
             }
-            for (TokenChances chances : event.getDelta().getChancesList()) {
-                if (told == due) {
-                    choices.add(new TokenMargin(0, leadOfTheEnd(chances.getChancesList())));
-                    return Optional.of(choices);
+            for (TokenChances logprobs : event.getDelta().getChancesList()) {
+                if (receivedBytes == expectedBytes) {
+                    margins.add(
+                            new TokenMargin(0, endOfGenerationMargin(logprobs.getChancesList())));
+                    return Optional.of(margins);
                 }
-                TokenMargin choice = choice(chances.getChancesList());
-                choices.add(choice);
-                told += choice.bytes();
-                if (told > due) {
+                TokenMargin margin = marginOf(logprobs.getChancesList());
+                margins.add(margin);
+                receivedBytes += margin.bytes();
+                if (receivedBytes > expectedBytes) {
                     return Optional.empty();
                 }
-                if (told == due && !ended) {
-                    return Optional.of(choices);
+                if (receivedBytes == expectedBytes && !ended) {
+                    return Optional.of(margins);
                 }
             }
         }
-        choices.add(new TokenMargin(0, 0)); // it ended here of itself, and does not say how likely
-        return told == due ? Optional.of(choices) : Optional.empty();
+        margins.add(
+                new TokenMargin(
+                        0,
+                        0)); // The generation stopped here, and no logprobs are reported for that.
+        return receivedBytes == expectedBytes ? Optional.of(margins) : Optional.empty();
     }
 
-    private static TokenMargin choice(List<TokenChance> chosenFirst) {
+    private static TokenMargin marginOf(List<TokenChance> chosenFirst) {
         TokenChance chosen = chosenFirst.getFirst();
         double best =
                 chosenFirst.stream()
-                        .filter(chance -> chance.getToken() != chosen.getToken())
+                        .filter(candidate -> candidate.getToken() != chosen.getToken())
                         .mapToDouble(TokenChance::getLogProbability)
                         .max()
                         .orElseThrow();
         return new TokenMargin(chosen.getPiece().size(), chosen.getLogProbability() - best);
     }
 
-    /** The chosen token goes on where the answer ended, with a token that has no text. */
-    private static double leadOfTheEnd(List<TokenChance> chosenFirst) {
+    /**
+     * The margin of ending here (the best token without text) over the token that was chosen
+     * instead.
+     */
+    private static double endOfGenerationMargin(List<TokenChance> chosenFirst) {
         double end =
                 chosenFirst.stream()
-                        .filter(chance -> chance.getPiece().isEmpty())
+                        .filter(candidate -> candidate.getPiece().isEmpty())
                         .mapToDouble(TokenChance::getLogProbability)
                         .max()
                         .orElse(chosenFirst.getLast().getLogProbability());
         return end - chosenFirst.getFirst().getLogProbability();
     }
 
-    private static GenerateRequest.Builder question(InferenceRequest asked) {
-        GenerateRequest.Builder request = GenerateRequest.newBuilder().setModel(asked.model());
-        return switch (asked.input()) {
+    private static GenerateRequest.Builder toGenerateRequest(InferenceRequest original) {
+        GenerateRequest.Builder request = GenerateRequest.newBuilder().setModel(original.model());
+        return switch (original.input()) {
             case Input.Prompt(String text) -> request.setPrompt(text);
             case Input.Conversation(var messages) -> {
                 Chat.Builder chat = Chat.newBuilder();
-                for (ChatMessage said : messages) {
+                for (ChatMessage message : messages) {
                     chat.addMessagesBuilder()
-                            .setRole(said.role().wireName())
-                            .setContent(said.content());
+                            .setRole(message.role().wireName())
+                            .setContent(message.content());
                 }
                 yield request.setChat(chat);
             }
         };
     }
 
-    /** A text as a grammar has it. */
-    private static String literal(String text) {
+    /** Quotes a text as a GBNF string literal. */
+    private static String grammarLiteral(String text) {
         StringBuilder quoted = new StringBuilder("\"");
         text.codePoints()
                 .forEach(c -> {

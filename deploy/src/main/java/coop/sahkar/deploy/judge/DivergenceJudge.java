@@ -4,68 +4,74 @@ import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
 
-/** Compares greedy answers to one question. */
+/**
+ * Compares two greedy completions of the same prompt, and decides whether rounding explains their
+ * difference.
+ */
 public final class DivergenceJudge {
     /**
-     * Tokens whose logits differ by less may change places with the width of a batch: more than
-     * {@code sahkar bench --rounding} has seen a lead move where it was small.
+     * Tokens whose logits differ by less than this may swap places when the batch size changes. It
+     * exceeds the largest shift of a small margin that {@code sahkar bench --rounding} has
+     * observed.
      */
-    public static final double NEARLY_EVEN = 1;
+    public static final double TIE_TOLERANCE = 1;
 
     private DivergenceJudge() {}
 
     /**
-     * Judges an answer; where bytes of it are no text, up to there.
+     * Judges a completion, up to its first invalid UTF-8 sequence.
      *
-     * @param known what was answered when nothing happened
-     * @param answer the text to be judged
-     * @param choices its tokens in order; one more, without text, where it ended by itself. Not
-     *     looked at where both texts are the same
-     * @throws IllegalArgumentException if the tokens do not make up the answer
+     * @param baseline the completion generated without faults
+     * @param completion the text to judge
+     * @param margins its tokens in order, plus one without text if it ended naturally; ignored if
+     *     both texts are equal
+     * @throws IllegalArgumentException if the tokens do not cover the text
      */
-    public static Verdict judge(String known, String answer, List<TokenMargin> choices) {
-        if (answer.equals(known)) {
+    public static Verdict judge(String baseline, String completion, List<TokenMargin> margins) {
+        if (completion.equals(baseline)) {
             return new Verdict.Same();
         }
-        byte[] text = judged(answer).getBytes(StandardCharsets.UTF_8);
-        int bytes = choices.stream().mapToInt(TokenMargin::bytes).sum();
-        if (bytes < text.length || choices.isEmpty()) {
+        byte[] text = validPrefix(completion).getBytes(StandardCharsets.UTF_8);
+        int bytes = margins.stream().mapToInt(TokenMargin::bytes).sum();
+        if (bytes < text.length || margins.isEmpty()) {
             throw new IllegalArgumentException(
                     "tokens of %d bytes for an answer of %d".formatted(bytes, text.length));
         }
-        for (int i = 0; i < choices.size(); i++) {
-            double lead = choices.get(i).lead();
-            if (!(lead >= -NEARLY_EVEN)) {
-                return new Verdict.Wrong(i + 1, -lead);
+        for (int i = 0; i < margins.size(); i++) {
+            double margin = margins.get(i).margin();
+            if (!(margin >= -TIE_TOLERANCE)) {
+                return new Verdict.Wrong(i + 1, -margin);
             }
         }
-        int parted = parted(Arrays.mismatch(known.getBytes(StandardCharsets.UTF_8), text), choices);
-        return new Verdict.Diverged(parted + 1, Math.abs(choices.get(parted).lead()));
+        int divergence =
+                divergenceIndex(
+                        Arrays.mismatch(baseline.getBytes(StandardCharsets.UTF_8), text), margins);
+        return new Verdict.Diverged(divergence + 1, Math.abs(margins.get(divergence).margin()));
     }
 
-    /** What of an answer can be judged. */
-    static String judged(String answer) {
-        int noText = answer.indexOf('\uFFFD');
-        return noText < 0 ? answer : answer.substring(0, noText);
+    /** The text before the first replacement character. */
+    static String validPrefix(String completion) {
+        int firstInvalid = completion.indexOf('\uFFFD');
+        return firstInvalid < 0 ? completion : completion.substring(0, firstInvalid);
     }
 
     /**
-     * The token at which the texts part: the one with the first byte that differs, or the one
-     * before it, which the known answer may have had a longer token for. Where they part two tokens
-     * were nearly even, so of these two it is the closer call.
+     * Finds the token where the texts diverge: the one with the first differing byte, or the one
+     * before it, for which the baseline may have had a longer token. Divergence happens at a near
+     * tie, so the one with the smaller margin is chosen.
      */
-    private static int parted(int mismatch, List<TokenMargin> choices) {
+    private static int divergenceIndex(int mismatch, List<TokenMargin> margins) {
         int token = 0;
-        int end = choices.getFirst().bytes();
-        while (end <= mismatch && token < choices.size() - 1) {
-            end += choices.get(++token).bytes();
+        int end = margins.getFirst().bytes();
+        while (end <= mismatch && token < margins.size() - 1) {
+            end += margins.get(++token).bytes();
         }
-        return token > 0 && closeness(choices, token - 1) < closeness(choices, token)
+        return token > 0 && absoluteMargin(margins, token - 1) < absoluteMargin(margins, token)
                 ? token - 1
                 : token;
     }
 
-    private static double closeness(List<TokenMargin> choices, int token) {
-        return Math.abs(choices.get(token).lead());
+    private static double absoluteMargin(List<TokenMargin> margins, int token) {
+        return Math.abs(margins.get(token).margin());
     }
 }

@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.judge;
 
 /**
- * A token of an answer beside those that could have stood in its place, as an undisturbed model
- * sees them behind the very same text.
+ * How a token of a completion compares with its alternatives, as scored without faults after the
+ * same text.
  *
- * @param bytes of text that it stands for, as UTF-8; 0 for the token that ends an answer
- * @param lead by how much its logit is above the best of all others; below 0: another was likelier
+ * @param bytes the token's length in UTF-8; 0 for the end-of-generation token
+ * @param margin its logit minus the highest other logit; negative if another token was more likely
  */
-public record TokenMargin(int bytes, double lead) {}
+public record TokenMargin(int bytes, double margin) {}

@@ -2,35 +2,35 @@ package coop.sahkar.deploy.judge;
 
 import java.util.Locale;
 
-/** What an answer is beside a known one to the same question. */
+/** How a completion compares with the baseline completion of the same prompt. */
 public sealed interface Verdict {
-    /** It says the same. */
+    /** The texts are identical. */
     record Same() implements Verdict {}
 
     /**
-     * It parts from the known one where two tokens were nearly even, and each of its tokens is one
-     * that the model might have chosen.
+     * The text diverges from the baseline at a near tie, and the model could have chosen each of
+     * its tokens.
      *
-     * @param token the one at which it parts, from 1
-     * @param gap between the logits of the two
+     * @param token the 1-based index of the first divergent token
+     * @param gap the difference between the two candidates' logits
      */
     record Diverged(int token, double gap) implements Verdict {}
 
     /**
-     * It has a token that the model would not have chosen.
+     * The text has a token that the model would not have chosen.
      *
-     * @param token the first such, from 1
-     * @param gap between its logit and that of the likeliest
+     * @param token the 1-based index of the first such token
+     * @param gap the difference between its logit and the highest one
      */
     record Wrong(int token, double gap) implements Verdict {}
 
-    /** Whether the model might have answered so. */
-    default boolean right() {
+    /** True if the model could have generated the completion. */
+    default boolean isPlausible() {
         return !(this instanceof Wrong);
     }
 
-    /** For people, as the end of a sentence whose subject is the answer. */
-    default String inWords() {
+    /** A phrase that completes a sentence whose subject is the completion. */
+    default String describe() {
         return switch (this) {
             case Same() -> "said the same";
             case Diverged(int token, double gap) ->

@@ -3,18 +3,18 @@ package coop.sahkar.deploy.judge;
 import java.util.List;
 
 /**
- * What came out for several answers.
+ * The verdicts on several completions.
  *
- * @param each one by one
+ * @param verdicts one verdict per completion
  */
-public record VerdictSummary(List<Verdict> each) {
+public record VerdictSummary(List<Verdict> verdicts) {
     public VerdictSummary {
-        each = List.copyOf(each);
+        verdicts = List.copyOf(verdicts);
     }
 
-    /** Of the answers in other words: how far apart the two tokens were where they part. */
+    /** The logit gap at the point of divergence, for each diverged completion. */
     public List<Double> gaps() {
-        return each.stream()
+        return verdicts.stream()
                 .<Double>mapMulti((verdict, gaps) -> {
                     if (verdict instanceof Verdict.Diverged(_, double gap)) {
                         gaps.accept(gap);
@@ -23,8 +23,8 @@ public record VerdictSummary(List<Verdict> each) {
                 .toList();
     }
 
-    /** How many have a token that the model would not have chosen. */
-    public long wrong() {
-        return each.stream().filter(verdict -> !verdict.right()).count();
+    /** The number of completions with a token that the model would not have chosen. */
+    public long wrongCount() {
+        return verdicts.stream().filter(verdict -> !verdict.isPlausible()).count();
     }
 }

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.judge;
 
 import java.io.Serial;
 
-/** An answer cannot be judged; the message is a sentence. */
+/** A completion cannot be verified; the message is meant for the user. */
 public final class VerificationException extends RuntimeException {
     @Serial private static final long serialVersionUID = 1L;
 

@@ -1,7 +1,7 @@
 /**
- * Whether an answer is right that goes on in other words than a known one. Sums of wider batches
- * are rounded otherwise, so where two tokens are nearly even either may be chosen: what counts is
- * that each token is one that the whole model might have chosen.
+ * Decides whether a completion that differs from its baseline is still correct. Batches of
+ * different sizes round differently, so either token of a near tie may be chosen; a completion is
+ * correct if the unsplit model could have chosen each of its tokens.
  */
 @NullMarked
 package coop.sahkar.deploy.judge;

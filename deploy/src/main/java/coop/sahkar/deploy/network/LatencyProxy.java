@@ -13,10 +13,10 @@ import java.util.concurrent.Delayed;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
-/** Passes connections on to another address; bytes may be made to take their time, either way. */
+/** A TCP proxy that can add latency in both directions. */
 public final class LatencyProxy implements AutoCloseable {
     private static final int READ_BYTES = 64 * 1024;
-    private static final int MOST_PIECES = 1024;
+    private static final int MAX_CHUNKS = 1024;
 
     private final ServerSocket server;
     private final InetSocketAddress target;
@@ -28,16 +28,17 @@ public final class LatencyProxy implements AutoCloseable {
         this.target = target;
     }
 
-    /** Begins to pass on what comes to a port of {@code here}, without delay. */
-    public static LatencyProxy open(String here, InetSocketAddress target) throws IOException {
-        ServerSocket server = new ServerSocket(target.getPort(), 50, InetAddress.getByName(here));
-        LatencyProxy way = new LatencyProxy(server, target);
-        Thread.ofVirtual().name("long-way").start(way::accept);
-        return way;
+    /** Starts proxying from the target's port number on the given host, initially without delay. */
+    public static LatencyProxy open(String bindHost, InetSocketAddress target) throws IOException {
+        ServerSocket server =
+                new ServerSocket(target.getPort(), 50, InetAddress.getByName(bindHost));
+        LatencyProxy proxy = new LatencyProxy(server, target);
+        Thread.ofVirtual().name("long-way").start(proxy::accept);
+        return proxy;
     }
 
-    /** How long bytes that come from now on are on their way, in each direction. */
-    public void takes(long millis) {
+    /** Sets the one-way delay for bytes received after this call. */
+    public void setDelayMillis(long millis) {
         delayNanos = TimeUnit.MILLISECONDS.toNanos(millis);
     }
 
@@ -49,8 +50,8 @@ public final class LatencyProxy implements AutoCloseable {
                 Socket out = new Socket();
                 sockets.add(out);
                 connect(in, out);
-            } catch (IOException closed) {
-                // the next one finds out whether it is over
+            } catch (IOException e) {
+                // the loop condition detects a closed server
             }
         }
     }
@@ -71,20 +72,20 @@ public final class LatencyProxy implements AutoCloseable {
 
     @Override
     public void close() {
-        end(server);
-        sockets.forEach(LatencyProxy::end);
+        closeQuietly(server);
+        sockets.forEach(LatencyProxy::closeQuietly);
     }
 
-    private static void end(Closeable socket) {
+    private static void closeQuietly(Closeable socket) {
         try {
             socket.close();
-        } catch (IOException closed) {
-            // it is
+        } catch (IOException e) {
+            // already closed
         }
     }
 
-    /** Bytes on their way; none at the end of the stream. */
-    @SuppressWarnings("ArrayRecordComponent") // made for one queue, never compared by content
+    /** Bytes in flight; empty at the end of the stream. */
+    @SuppressWarnings("ArrayRecordComponent") // used in one queue only, never compared by content
     private record Chunk(long number, long dueNanos, byte[] bytes) implements Delayed {
         @Override
         public long getDelay(TimeUnit unit) {
@@ -100,8 +101,8 @@ public final class LatencyProxy implements AutoCloseable {
     private final class Direction {
         private final Socket from;
         private final Socket to;
-        private final DelayQueue<Chunk> underWay = new DelayQueue<>();
-        private final Semaphore room = new Semaphore(MOST_PIECES);
+        private final DelayQueue<Chunk> inFlight = new DelayQueue<>();
+        private final Semaphore capacity = new Semaphore(MAX_CHUNKS);
 
         Direction(Socket from, Socket to) {
             this.from = from;
@@ -120,28 +121,28 @@ public final class LatencyProxy implements AutoCloseable {
             do {
                 try {
                     count = from.getInputStream().read(buffer);
-                } catch (IOException broken) {
+                } catch (IOException e) {
                     count = -1;
                 }
                 byte[] bytes = new byte[Math.max(0, count)];
                 System.arraycopy(buffer, 0, bytes, 0, bytes.length);
-                room.acquireUninterruptibly();
-                underWay.add(new Chunk(number++, System.nanoTime() + delayNanos, bytes));
+                capacity.acquireUninterruptibly();
+                inFlight.add(new Chunk(number++, System.nanoTime() + delayNanos, bytes));
             } while (count > 0);
         }
 
         private void write() {
             try {
-                Chunk next = underWay.take();
+                Chunk next = inFlight.take();
                 while (next.bytes.length > 0) {
-                    room.release();
+                    capacity.release();
                     to.getOutputStream().write(next.bytes);
-                    next = underWay.take();
+                    next = inFlight.take();
                 }
                 to.shutdownOutput();
-            } catch (IOException broken) {
-                end(from);
-                end(to);
+            } catch (IOException e) {
+                closeQuietly(from);
+                closeQuietly(to);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }

@@ -12,202 +12,205 @@ import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Several machines made out of this one: each has a network namespace of its own and a cable to one
- * bridge, on which this process has an address, too. Cables can be pulled, and what one machine
- * sends to another can be made to vanish.
+ * Emulates several hosts on one machine. Each has its own network namespace and a veth link to one
+ * bridge, on which this process also has an address. Links can be taken down, and traffic between
+ * two hosts can be dropped.
  */
 public final class NamespaceNetwork implements AutoCloseable {
     private static final int FIRST_HOST = 10;
-    private static final int FIRST_MOVED = 100;
-    private static final int MOST_MOVED = 150;
+    private static final int FIRST_SPARE_HOST = 100;
+    private static final int SPARE_HOSTS = 150;
 
-    /** The kernel takes its time to remove a network: names are used once. */
-    private static final AtomicInteger MADE = new AtomicInteger();
+    /** Makes names unique, because the kernel removes a network asynchronously. */
+    private static final AtomicInteger INSTANCE_COUNT = new AtomicInteger();
 
-    /** Between the subnets of one process, so that its neighbours have theirs. */
-    private static final int SUBNETS_APART = 1031;
+    /**
+     * The distance between one process's subnets, which leaves room for processes with nearby pids.
+     */
+    private static final int SUBNET_STRIDE = 1031;
 
-    private final int number = MADE.incrementAndGet();
+    private final int number = INSTANCE_COUNT.incrementAndGet();
     private final String name = "sk%dn%d".formatted(ProcessHandle.current().pid(), number);
     private final String bridge = name + "b";
     private final String subnet;
     private final Map<String, Integer> hosts = new LinkedHashMap<>();
-    private final Set<String> pulled = new LinkedHashSet<>();
-    private final Set<String> discarding = new LinkedHashSet<>();
+    private final Set<String> unplugged = new LinkedHashSet<>();
+    private final Set<String> withDropRules = new LinkedHashSet<>();
 
     private int moves;
 
-    /** Whether this machine's own rules have one that lets through what crosses the bridge. */
-    private boolean admitted;
+    /** Whether the iptables rule that accepts traffic across the bridge has been added. */
+    private boolean forwardRuleAdded;
 
     private NamespaceNetwork() {
-        // Two runs may share a machine, and one may make several at once.
-        long subnet = ProcessHandle.current().pid() + (long) number * SUBNETS_APART;
+        // Two runs may share a machine, and one run may create several networks.
+        long subnet = ProcessHandle.current().pid() + (long) number * SUBNET_STRIDE;
         this.subnet = "10.%d.%d.".formatted(64 + subnet / 256 % 64, subnet % 256);
     }
 
     /**
-     * Why this process may not make one; empty if it may. It has to be root, with iproute2 and
-     * iptables there.
+     * The reason why this process cannot create a network; empty if it can. It needs root, iproute2
+     * and iptables.
      */
-    public static Optional<String> obstacle() {
+    public static Optional<String> unavailableReason() {
         try (NamespaceNetwork probe = create()) {
-            probe.join("a");
-            probe.join("b");
+            probe.addHost("a");
+            probe.addHost("b");
             probe.drop("a", "b");
-            NetworkCommand.run(probe.inside("a", List.of("true")));
+            NetworkCommand.run(probe.inNamespace("a", List.of("true")));
             return Optional.empty();
         } catch (IOException e) {
             return Optional.of(String.valueOf(e.getMessage()));
         }
     }
 
-    /** A bridge with nobody but this process on it. */
+    /** Creates a bridge with only this process on it. */
     public static NamespaceNetwork create() throws IOException {
-        NamespaceNetwork internet = new NamespaceNetwork();
+        NamespaceNetwork network = new NamespaceNetwork();
         try {
-            NetworkCommand.run("ip", "link", "add", internet.bridge, "type", "bridge");
+            NetworkCommand.run("ip", "link", "add", network.bridge, "type", "bridge");
             NetworkCommand.run(
-                    "ip", "addr", "add", internet.here() + "/24", "dev", internet.bridge);
-            NetworkCommand.run("ip", "link", "set", internet.bridge, "up");
-            // Docker has machines drop all that they would pass on.
-            NetworkCommand.run(internet.crossing("-I"));
-            internet.admitted = true;
-            return internet;
+                    "ip", "addr", "add", network.localAddress() + "/24", "dev", network.bridge);
+            NetworkCommand.run("ip", "link", "set", network.bridge, "up");
+            // Docker sets the FORWARD policy to DROP.
+            NetworkCommand.run(network.forwardRule("-I"));
+            network.forwardRuleAdded = true;
+            return network;
         } catch (IOException e) {
-            internet.close();
+            network.close();
             throw e;
         }
     }
 
-    private List<String> crossing(String change) {
-        return List.of("iptables", change, "FORWARD", "-i", bridge, "-o", bridge, "-j", "ACCEPT");
+    private List<String> forwardRule(String operation) {
+        return List.of(
+                "iptables", operation, "FORWARD", "-i", bridge, "-o", bridge, "-j", "ACCEPT");
     }
 
-    /** This process's address, as all machines see it. */
-    public String here() {
+    /** This process's address on the bridge. */
+    public String localAddress() {
         return subnet + 1;
     }
 
-    /** Adds a machine. */
-    public void join(String id) throws IOException {
+    public void addHost(String id) throws IOException {
         int host = FIRST_HOST + hosts.size();
         hosts.put(id, host);
-        String inner = inner(id);
-        String outer = outer(id);
+        String inner = innerInterface(id);
+        String outer = outerInterface(id);
         NetworkCommand.run("ip", "netns", "add", namespace(id));
         NetworkCommand.run("ip", "link", "add", outer, "type", "veth", "peer", "name", inner);
         NetworkCommand.run("ip", "link", "set", inner, "netns", namespace(id));
         NetworkCommand.run("ip", "link", "set", outer, "master", bridge, "up");
-        within(id, "addr", "add", address(id) + "/24", "dev", inner);
-        within(id, "link", "set", inner, "up");
-        within(id, "link", "set", "lo", "up");
+        runIp(id, "addr", "add", address(id) + "/24", "dev", inner);
+        runIp(id, "link", "set", inner, "up");
+        runIp(id, "link", "set", "lo", "up");
     }
 
-    /** A machine's address. */
+    /** A host's original address. */
     public String address(String id) {
-        return subnet + host(id);
+        return subnet + hostNumber(id);
     }
 
     /**
-     * Takes a machine's address away and gives it one that nobody had.
+     * Replaces a host's address with an unused one.
      *
-     * @return the new one
+     * @return the new address
      */
-    public String move(String id) throws IOException {
-        String next = subnet + (FIRST_MOVED + moves++ % MOST_MOVED);
-        within(id, "addr", "flush", "dev", inner(id));
-        within(id, "addr", "add", next + "/24", "dev", inner(id));
+    public String changeAddress(String id) throws IOException {
+        String next = subnet + (FIRST_SPARE_HOST + moves++ % SPARE_HOSTS);
+        runIp(id, "addr", "flush", "dev", innerInterface(id));
+        runIp(id, "addr", "add", next + "/24", "dev", innerInterface(id));
         return next;
     }
 
-    /** Gives a machine that moved its first address back, beside the one that it has. */
-    public void moveBack(String id) throws IOException {
-        within(id, "addr", "add", address(id) + "/24", "dev", inner(id));
+    /** Adds a host's original address back, in addition to its current one. */
+    public void restoreAddress(String id) throws IOException {
+        runIp(id, "addr", "add", address(id) + "/24", "dev", innerInterface(id));
     }
 
-    /** The command that runs another on a machine. */
-    public List<String> inside(String id, List<String> command) {
+    /** Wraps a command so that it runs in a host's namespace. */
+    public List<String> inNamespace(String id, List<String> command) {
         List<String> all = new ArrayList<>(List.of("ip", "netns", "exec", namespace(id)));
         all.addAll(command);
         return all;
     }
 
-    /** Pulls a machine's cable: what it sends and what is sent to it is lost. */
-    public void pull(String id) throws IOException {
-        within(id, "link", "set", inner(id), "down");
-        pulled.add(id);
+    /** Takes a host's link down, so that traffic is lost in both directions. */
+    public void unplug(String id) throws IOException {
+        runIp(id, "link", "set", innerInterface(id), "down");
+        unplugged.add(id);
     }
 
-    /** From now on what one machine sends to another is lost; the way back stays. */
+    /** Drops packets from one host to another; the reverse direction still works. */
     public void drop(String from, String to) throws IOException {
-        discard(to, "INPUT", "-s", address(from));
+        addDropRule(to, "INPUT", "-s", address(from));
     }
 
-    /** The same for what this process sends to a machine. */
-    public void dropFromHere(String to) throws IOException {
-        discard(to, "INPUT", "-s", here());
+    /** Drops packets from this process to a host. */
+    public void dropFromLocal(String to) throws IOException {
+        addDropRule(to, "INPUT", "-s", localAddress());
     }
 
-    /** The same for what a machine sends to this process. */
-    public void dropToHere(String from) throws IOException {
-        discard(from, "OUTPUT", "-d", here());
+    /** Drops packets from a host to this process. */
+    public void dropToLocal(String from) throws IOException {
+        addDropRule(from, "OUTPUT", "-d", localAddress());
     }
 
-    private void discard(String at, String chain, String end, String address) throws IOException {
-        List<String> rule = List.of("iptables", "-A", chain, end, address, "-j", "DROP");
-        NetworkCommand.run(inside(at, rule));
-        discarding.add(at);
+    private void addDropRule(String id, String chain, String addressFlag, String address)
+            throws IOException {
+        List<String> rule = List.of("iptables", "-A", chain, addressFlag, address, "-j", "DROP");
+        NetworkCommand.run(inNamespace(id, rule));
+        withDropRules.add(id);
     }
 
-    /** Puts all cables back and lets everything through. */
+    /** Brings all links up and removes all drop rules. */
     public void heal() throws IOException {
-        for (String id : discarding) {
+        for (String id : withDropRules) {
             List<String> rule = List.of("iptables", "-F");
-            NetworkCommand.run(inside(id, rule));
+            NetworkCommand.run(inNamespace(id, rule));
         }
-        for (String id : pulled) {
-            within(id, "link", "set", inner(id), "up");
+        for (String id : unplugged) {
+            runIp(id, "link", "set", innerInterface(id), "up");
         }
-        discarding.clear();
-        pulled.clear();
+        withDropRules.clear();
+        unplugged.clear();
     }
 
-    private void within(String id, String... rest) throws IOException {
+    private void runIp(String id, String... arguments) throws IOException {
         List<String> command = new ArrayList<>(List.of("ip", "-n", namespace(id)));
-        command.addAll(List.of(rest));
+        command.addAll(List.of(arguments));
         NetworkCommand.run(command);
     }
 
-    private int host(String id) {
+    private int hostNumber(String id) {
         return Objects.requireNonNull(hosts.get(id), id);
     }
 
     private String namespace(String id) {
-        return name + "-" + host(id);
+        return name + "-" + hostNumber(id);
     }
 
-    private String inner(String id) {
-        return name + "i" + host(id);
+    private String innerInterface(String id) {
+        return name + "i" + hostNumber(id);
     }
 
-    private String outer(String id) {
-        return name + "o" + host(id);
+    private String outerInterface(String id) {
+        return name + "o" + hostNumber(id);
     }
 
     @Override
     public void close() {
         for (String id : hosts.keySet()) {
-            end("ip", "link", "del", outer(id));
-            end("ip", "netns", "del", namespace(id));
+            runCleanup("ip", "link", "del", outerInterface(id));
+            runCleanup("ip", "netns", "del", namespace(id));
         }
-        if (admitted) {
-            end(crossing("-D").toArray(String[]::new));
+        if (forwardRuleAdded) {
+            runCleanup(forwardRule("-D").toArray(String[]::new));
         }
-        end("ip", "link", "del", bridge);
+        runCleanup("ip", "link", "del", bridge);
     }
 
-    private static void end(String... command) {
+    private static void runCleanup(String... command) {
         try {
             NetworkCommand.run(command);
         } catch (IOException e) {

@@ -4,14 +4,14 @@ import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** Commands that change networks: {@code ip} and {@code iptables}. */
+/** Runs the network configuration commands {@code ip} and {@code iptables}. */
 public final class NetworkCommand {
-    private static final int SECONDS = 10;
+    private static final int TIMEOUT_SECONDS = 10;
 
     private NetworkCommand() {}
 
     /**
-     * Runs one; it must succeed.
+     * Runs a command that must succeed.
      *
      * @throws IOException if it cannot be run, fails, or takes longer than ten seconds
      */
@@ -26,7 +26,7 @@ public final class NetworkCommand {
                         .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                         .start();
         try {
-            if (!process.waitFor(SECONDS, TimeUnit.SECONDS) || process.exitValue() != 0) {
+            if (!process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS) || process.exitValue() != 0) {
                 throw new IOException(String.join(" ", command) + " failed");
             }
         } catch (InterruptedException e) {

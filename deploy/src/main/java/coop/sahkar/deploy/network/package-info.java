@@ -1,4 +1,6 @@
-/** Several machines made out of this one, with networks between them that can be broken. */
+/**
+ * Emulates several hosts on one machine, with a network between them that supports fault injection.
+ */
 @NullMarked
 package coop.sahkar.deploy.network;
 

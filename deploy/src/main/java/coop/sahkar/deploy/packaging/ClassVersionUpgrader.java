@@ -21,13 +21,12 @@ import java.util.zip.ZipOutputStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes a jar anew whose classes are of Java 5, as ones of Java 8 that do the same. The JVM's AOT
- * cache leaves out classes older than Java 6, and they are checked in a slow way each time they are
- * loaded.
+ * Rewrites the Java 5 classes of a jar as equivalent Java 8 classes. The JVM's AOT cache skips
+ * classes older than Java 6, which then go through the slow old verifier on every load.
  */
 public final class ClassVersionUpgrader {
-    private static final int OLDEST = ClassFile.JAVA_6_VERSION;
-    private static final ClassTransform OF_JAVA_8 =
+    private static final int MIN_AOT_VERSION = ClassFile.JAVA_6_VERSION;
+    private static final ClassTransform SET_JAVA_8_VERSION =
             (builder, element) -> {
                 if (element instanceof ClassFileVersion) {
                     builder.withVersion(ClassFile.JAVA_8_VERSION, 0);
@@ -36,9 +35,12 @@ public final class ClassVersionUpgrader {
                 }
             };
 
-    /** Code that is written anew says where its branches meet, as younger classes must. */
-    private static final ClassTransform YOUNGER =
-            OF_JAVA_8.andThen(ClassTransform.transformingMethodBodies(CodeTransform.ACCEPT_ALL));
+    /**
+     * Rewriting the method bodies generates the stack map frames that newer class versions require.
+     */
+    private static final ClassTransform UPGRADE =
+            SET_JAVA_8_VERSION.andThen(
+                    ClassTransform.transformingMethodBodies(CodeTransform.ACCEPT_ALL));
 
     private final JarFile jar;
     private final ClassFile format;
@@ -49,21 +51,21 @@ public final class ClassVersionUpgrader {
                 ClassFile.of(
                         StackMapsOption.GENERATE_STACK_MAPS,
                         ClassHierarchyResolverOption.of(
-                                ClassHierarchyResolver.ofResourceParsing(this::bytes)));
+                                ClassHierarchyResolver.ofResourceParsing(this::openClass)));
     }
 
     /**
-     * The build runs this.
+     * Called by the build.
      *
-     * @param arguments a jar, and the folder for the new one, which is called the same
+     * @param arguments the input jar, and the directory for the output jar of the same name
      */
     public static void main(String[] arguments) throws IOException {
-        Path old = Path.of(arguments[0]);
+        Path input = Path.of(arguments[0]);
         Path folder = Files.createDirectories(Path.of(arguments[1]));
-        try (JarFile jar = new JarFile(old.toFile());
+        try (JarFile jar = new JarFile(input.toFile());
                 ZipOutputStream out =
                         new ZipOutputStream(
-                                Files.newOutputStream(folder.resolve(old.getFileName())))) {
+                                Files.newOutputStream(folder.resolve(input.getFileName())))) {
             new ClassVersionUpgrader(jar).write(out);
         }
     }
@@ -74,14 +76,14 @@ public final class ClassVersionUpgrader {
             ZipEntry copy = new ZipEntry(entry.getName());
             copy.setTime(entry.getTime());
             out.putNextEntry(copy);
-            out.write(entry.getName().endsWith(".class") ? younger(bytes) : bytes);
+            out.write(entry.getName().endsWith(".class") ? upgrade(bytes) : bytes);
             out.closeEntry();
         }
     }
 
-    private byte[] younger(byte[] bytes) {
+    private byte[] upgrade(byte[] bytes) {
         var type = format.parse(bytes);
-        return type.majorVersion() < OLDEST ? format.transformClass(type, YOUNGER) : bytes;
+        return type.majorVersion() < MIN_AOT_VERSION ? format.transformClass(type, UPGRADE) : bytes;
     }
 
     private byte[] read(JarEntry entry) throws IOException {
@@ -90,8 +92,8 @@ public final class ClassVersionUpgrader {
         }
     }
 
-    /** Which class stands above which decides how a method's branches meet. */
-    private @Nullable InputStream bytes(ClassDesc type) {
+    /** Opens a class file to resolve the class hierarchy, which stack map generation needs. */
+    private @Nullable InputStream openClass(ClassDesc type) {
         String descriptor = type.descriptorString();
         String name = descriptor.substring(1, descriptor.length() - 1) + ".class";
         JarEntry entry = jar.getJarEntry(name);

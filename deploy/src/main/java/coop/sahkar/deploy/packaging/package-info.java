@@ -1,4 +1,4 @@
-/** What the build does to the distribution's files. */
+/** Build-time processing of the distribution's files. */
 @NullMarked
 package coop.sahkar.deploy.packaging;
 

@@ -11,11 +11,12 @@ import java.util.SortedSet;
 import java.util.TreeMap;
 
 /**
- * Which models can be used in truth, whatever coordinators believe: those whose serving spans chain
- * from the first block to the last. Keeps how long each gap was.
+ * The ground truth about which models are usable, regardless of what coordinators believe. A model
+ * is covered if its serving spans form a chain from the first block to the last. Records the
+ * duration of each gap in coverage.
  */
 final class ActualCoverage {
-    private final EventScheduler agenda;
+    private final EventScheduler scheduler;
     private final Trace trace;
     private final SortedMap<String, Model> models = new TreeMap<>();
     private final List<Long> gapMillis = new ArrayList<>();
@@ -34,40 +35,40 @@ final class ActualCoverage {
         }
     }
 
-    ActualCoverage(EventScheduler agenda, Trace trace) {
-        this.agenda = agenda;
+    ActualCoverage(EventScheduler scheduler, Trace trace) {
+        this.scheduler = scheduler;
         this.trace = trace;
     }
 
     void publish(String modelId, int blockCount) {
-        models.put(modelId, new Model(blockCount, agenda.nowMillis()));
+        models.put(modelId, new Model(blockCount, scheduler.nowMillis()));
     }
 
-    /** One more worker serves a shard, or one fewer. */
-    void count(ShardKey shard, boolean more) {
+    /** Counts one replica of a shard as added or removed. */
+    void updateReplicaCount(ShardKey shard, boolean added) {
         Model model = models.get(shard.modelId());
         if (model == null) {
             throw new InvariantViolation("a shard of no model is served: " + shard);
         }
         Span span = shard.span();
-        int holders = model.serving.merge(span, more ? 1 : -1, Integer::sum);
-        if (holders < 0) {
-            throw new InvariantViolation("fewer than no holders of " + shard.described());
+        int replicas = model.serving.merge(span, added ? 1 : -1, Integer::sum);
+        if (replicas < 0) {
+            throw new InvariantViolation("fewer than no holders of " + shard.description());
         }
-        if (holders == 0) {
+        if (replicas == 0) {
             model.serving.remove(span);
         }
-        if (holders == 0 || (more && holders == 1)) {
-            turn(shard.modelId(), model);
+        if (replicas == 0 || (added && replicas == 1)) {
+            updateCovered(shard.modelId(), model);
         }
     }
 
-    private void turn(String id, Model model) {
-        boolean covered = chains(model.serving.navigableKeySet(), model.blockCount);
+    private void updateCovered(String id, Model model) {
+        boolean covered = coversAllBlocks(model.serving.navigableKeySet(), model.blockCount);
         if (covered == model.covered) {
             return;
         }
-        long now = agenda.nowMillis();
+        long now = scheduler.nowMillis();
         if (covered) {
             if (model.everCovered) {
                 gapMillis.add(now - model.sinceMillis);
@@ -78,11 +79,11 @@ final class ActualCoverage {
         }
         model.covered = covered;
         model.sinceMillis = now;
-        trace.say(id.substring(0, id.indexOf('@')), covered ? "is covered" : "has a gap");
+        trace.log(id.substring(0, id.indexOf('@')), covered ? "is covered" : "has a gap");
     }
 
-    /** Whether some of {@code spans}, which ascend, lead from the first block to the last. */
-    static boolean chains(SortedSet<Span> spans, int blockCount) {
+    /** Whether some of the sorted {@code spans} form a chain from the first block to the last. */
+    static boolean coversAllBlocks(SortedSet<Span> spans, int blockCount) {
         boolean[] reached = new boolean[blockCount + 1];
         reached[0] = true;
         for (Span span : spans) {
@@ -93,22 +94,21 @@ final class ActualCoverage {
         return reached[blockCount];
     }
 
-    /** Models that cannot be used now. */
-    List<String> gaps() {
+    List<String> uncoveredModels() {
         return models.entrySet().stream()
                 .filter(e -> !e.getValue().covered)
                 .map(Map.Entry::getKey)
                 .toList();
     }
 
-    /** Lengths of the gaps of models that had been covered before, in milliseconds. */
+    /** The durations of the outages of models that had been covered before. */
     List<Long> gapMillis() {
         return List.copyOf(gapMillis);
     }
 
-    /** The part of all models' time in which they could be used. */
+    /** The fraction of time in which models were usable, averaged over all models. */
     double availability(long startMillis) {
-        long now = agenda.nowMillis();
+        long now = scheduler.nowMillis();
         long covered = 0;
         for (Model model : models.values()) {
             covered += model.coveredMillis + (model.covered ? now - model.sinceMillis : 0);
@@ -116,8 +116,8 @@ final class ActualCoverage {
         return (double) covered / Math.max(1, models.size() * (now - startMillis));
     }
 
-    /** How many serve each span of a model. */
-    SortedMap<Span, Integer> serving(String modelId) {
+    /** The number of workers that serve each span of a model. */
+    SortedMap<Span, Integer> replicaCounts(String modelId) {
         Model model = models.get(modelId);
         return model == null ? new TreeMap<>() : new TreeMap<>(model.serving);
     }

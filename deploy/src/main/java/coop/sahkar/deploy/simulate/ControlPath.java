@@ -4,22 +4,25 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 
 /**
- * The way between one worker and one coordinator. A stream on it keeps order; what is sent while a
- * direction is cut arrives when that is over, or never if the stream broke meanwhile. Assignments
- * may also come twice or late: a worker hears several coordinators, on streams that know nothing of
- * each other.
+ * The network path between one worker and one coordinator; "up" is towards the coordinator. A
+ * stream preserves order. Messages sent while a direction is cut arrive after it heals, or never if
+ * the stream broke in the meantime. Assignments may also be duplicated or delayed, because a worker
+ * receives them from several coordinators on independent streams.
  */
 final class ControlPath {
-    /** Messages that may wait in one direction before the invariants call it unbounded. */
-    static final int MOST_HELD = 512;
+    /**
+     * More queued messages than this in one direction violate the invariant that queues are
+     * bounded.
+     */
+    static final int MAX_QUEUED = 512;
 
     private static final long KEEP_ALIVE_MILLIS = 20_000;
     private static final int JITTER_MILLIS = 20;
 
     final VirtualWorker worker;
     final VirtualCoordinator coordinator;
-    private final EventScheduler agenda;
-    private final SeededRandom chance;
+    private final EventScheduler scheduler;
+    private final SeededRandom random;
     private final int latencyMillis;
     private final Direction up = new Direction();
     private final Direction down = new Direction();
@@ -27,61 +30,60 @@ final class ControlPath {
     /** The newest stream that the worker opened. */
     long stream;
 
-    /** Whether the worker was welcomed on it. */
+    /** Whether the worker has received the welcome message on that stream. */
     boolean welcomed;
 
-    /** The stream that the coordinator takes for open; 0 for none. */
-    long admitted;
+    /** The stream that the coordinator considers open; 0 for none. */
+    long admittedStream;
 
-    /** When the coordinator let it in. */
     long admittedAtMillis;
 
-    /** Its lease there. */
+    /** The worker's lease at the coordinator. */
     long lease;
 
-    /** Whether the worker said on the open stream that it is about to leave. */
-    boolean leaves;
+    /** Whether the worker announced on the open stream that it is draining. */
+    boolean draining;
 
-    /** What the coordinator assigned last on it. */
-    @org.jspecify.annotations.Nullable Object assigned;
+    /** The last assignment sent on the open stream. */
+    @org.jspecify.annotations.Nullable Object lastAssignment;
 
     private final class Direction {
-        private final Deque<Runnable> held = new ArrayDeque<>();
+        private final Deque<Runnable> queued = new ArrayDeque<>();
         private int cuts;
         private int cutNumber;
         private long lastArrivalMillis;
 
         void send(Runnable deliver, long extraMillis) {
             if (cuts > 0) {
-                held.addLast(deliver);
+                queued.addLast(deliver);
                 return;
             }
-            long arrival = agenda.nowMillis() + latencyMillis + chance.below(JITTER_MILLIS);
+            long arrival = scheduler.nowMillis() + latencyMillis + random.below(JITTER_MILLIS);
             if (extraMillis > 0) {
-                agenda.at(arrival + extraMillis, deliver);
+                scheduler.at(arrival + extraMillis, deliver);
                 return;
             }
             lastArrivalMillis = Math.max(arrival, lastArrivalMillis);
-            agenda.at(lastArrivalMillis, deliver);
+            scheduler.at(lastArrivalMillis, deliver);
         }
 
         void cut() {
             cuts++;
             int number = ++cutNumber;
-            agenda.after(KEEP_ALIVE_MILLIS, () -> breakIfStillCut(number));
+            scheduler.after(KEEP_ALIVE_MILLIS, () -> breakIfStillCut(number));
         }
 
         private void breakIfStillCut(int number) {
             if (cuts > 0 && number == cutNumber) {
-                breakBoth();
+                breakStream();
             }
         }
 
         void heal() {
             cuts = Math.max(0, cuts - 1);
             if (cuts == 0) {
-                Deque<Runnable> waiting = new ArrayDeque<>(held);
-                held.clear();
+                Deque<Runnable> waiting = new ArrayDeque<>(queued);
+                queued.clear();
                 waiting.forEach(deliver -> send(deliver, 0));
             }
         }
@@ -90,13 +92,13 @@ final class ControlPath {
     ControlPath(
             VirtualWorker worker,
             VirtualCoordinator coordinator,
-            EventScheduler agenda,
-            SeededRandom chance) {
+            EventScheduler scheduler,
+            SeededRandom random) {
         this.worker = worker;
         this.coordinator = coordinator;
-        this.agenda = agenda;
-        this.chance = chance;
-        this.latencyMillis = (int) chance.spread(1, 120);
+        this.scheduler = scheduler;
+        this.random = random;
+        this.latencyMillis = (int) random.logUniform(1, 120);
     }
 
     void sendUp(Runnable deliver) {
@@ -104,16 +106,16 @@ final class ControlPath {
     }
 
     void sendDown(Runnable deliver) {
-        down.send(() -> worker.whenAwake(deliver), 0);
+        down.send(() -> worker.runWhenUnpaused(deliver), 0);
     }
 
-    /** As {@link #sendDown}, but it may come twice, or after what was sent later. */
-    void sendDownLoosely(Runnable deliver) {
-        Runnable awake = () -> worker.whenAwake(deliver);
-        if (chance.happens(0.03)) {
-            down.send(awake, 1 + chance.below(3000));
+    /** Like {@link #sendDown}, but the message may be duplicated or reordered. */
+    void sendDownUnreliably(Runnable deliver) {
+        Runnable awake = () -> worker.runWhenUnpaused(deliver);
+        if (random.happens(0.03)) {
+            down.send(awake, 1 + random.below(3000));
         }
-        down.send(awake, chance.happens(0.03) ? 1 + chance.below(3000) : 0);
+        down.send(awake, random.happens(0.03) ? 1 + random.below(3000) : 0);
     }
 
     void cutUp() {
@@ -132,26 +134,26 @@ final class ControlPath {
         down.heal();
     }
 
-    /** How long a message takes one way. */
+    /** The one-way latency. */
     int latencyMillis() {
         return latencyMillis;
     }
 
     /** Whether messages pass in both directions. */
-    boolean passes() {
+    boolean isConnected() {
         return up.cuts == 0 && down.cuts == 0;
     }
 
-    int held() {
-        return up.held.size() + down.held.size();
+    int queuedCount() {
+        return up.queued.size() + down.queued.size();
     }
 
-    /** Both ends find out that nothing comes through. */
-    void breakBoth() {
-        up.held.clear();
-        down.held.clear();
-        long broken = stream;
-        coordinator.closed(this, admitted);
-        worker.whenAwake(() -> worker.control().streamBroke(this, broken));
+    /** Breaks the stream and notifies both ends. */
+    void breakStream() {
+        up.queued.clear();
+        down.queued.clear();
+        long brokenStream = stream;
+        coordinator.onStreamClosed(this, admittedStream);
+        worker.runWhenUnpaused(() -> worker.control().onStreamBroken(this, brokenStream));
     }
 }

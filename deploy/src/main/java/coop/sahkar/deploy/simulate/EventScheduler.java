@@ -2,14 +2,17 @@ package coop.sahkar.deploy.simulate;
 
 import java.util.PriorityQueue;
 
-/** What will happen, in order of virtual time; of one moment, what was planned first. */
+/**
+ * The simulation's event queue and virtual clock. Events run in time order; ties run in the order
+ * in which they were scheduled.
+ */
 final class EventScheduler {
     private final PriorityQueue<Entry> entries = new PriorityQueue<>();
     private long nowMillis;
-    private long planned;
-    private long happened;
+    private long nextOrder;
+    private long eventCount;
 
-    private record Entry(long atMillis, long order, Runnable what) implements Comparable<Entry> {
+    private record Entry(long atMillis, long order, Runnable action) implements Comparable<Entry> {
         @Override
         public int compareTo(Entry other) {
             int byTime = Long.compare(atMillis, other.atMillis);
@@ -17,7 +20,7 @@ final class EventScheduler {
         }
     }
 
-    /** A clock that already runs: nothing may depend on it having begun at 0. */
+    /** Starts the clock at a given time, so that no code can rely on it starting at 0. */
     EventScheduler(long startMillis) {
         this.nowMillis = startMillis;
     }
@@ -26,30 +29,33 @@ final class EventScheduler {
         return nowMillis;
     }
 
-    /** How many events there were. */
-    long happened() {
-        return happened;
+    /** The number of events run so far. */
+    long eventCount() {
+        return eventCount;
     }
 
-    void at(long millis, Runnable what) {
-        entries.add(new Entry(Math.max(nowMillis, millis), planned++, what));
+    void at(long millis, Runnable action) {
+        entries.add(new Entry(Math.max(nowMillis, millis), nextOrder++, action));
     }
 
-    void after(long millis, Runnable what) {
-        at(nowMillis + millis, what);
+    void after(long millis, Runnable action) {
+        at(nowMillis + millis, action);
     }
 
-    /** Has {@code what} happen every {@code millis}, for good. */
-    void every(long millis, Runnable what) {
+    /** Runs an action every {@code millis}, forever. */
+    void every(long millis, Runnable action) {
         after(
                 millis,
                 () -> {
-                    what.run();
-                    every(millis, what);
+                    action.run();
+                    every(millis, action);
                 });
     }
 
-    /** Lets the next event happen if it lies before {@code endMillis}; false when none does. */
+    /**
+     * Runs the next event if it is due before {@code endMillis}; otherwise advances the clock to
+     * that time and returns false.
+     */
     boolean step(long endMillis) {
         Entry next = entries.peek();
         if (next == null || next.atMillis() >= endMillis) {
@@ -58,8 +64,8 @@ final class EventScheduler {
         }
         entries.poll();
         nowMillis = next.atMillis();
-        happened++;
-        next.what().run();
+        eventCount++;
+        next.action().run();
         return true;
     }
 }

@@ -14,67 +14,70 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * Watches that no model is missed for long while there is memory for it and its bytes lie complete
- * among those who are here: a gap may last as long as somebody is fetching or loading what closes
- * it, and a bound of time beyond that.
+ * Checks that no model stays uncovered for long while there is memory for it and all its weights
+ * are obtainable. A gap may last while a worker fetches or loads a missing shard, plus a bounded
+ * time.
  */
 final class GapMonitor {
-    /** Nobody may do anything about a gap for so long. */
-    private static final long IDLE_MILLIS = 60_000;
+    /** The longest time that a gap may go without any work to close it. */
+    private static final long MAX_IDLE_MILLIS = 60_000;
 
-    /** Memory that fragments may waste before a model must fit. */
-    private static final double USABLE = 0.7;
+    /**
+     * A model must fit only if it fits in this fraction of the memory; fragmentation may waste the
+     * rest.
+     */
+    private static final double USABLE_MEMORY_FRACTION = 0.7;
 
-    /** Demand fades after the last question, and a plan may follow it. */
-    private static final int RESTLESS = 3;
+    /** Demand decays after the last request, which may cause a few more placements. */
+    private static final int MAX_LATE_PLACEMENTS = 3;
 
     private static final long PLANNER_QUIET_MILLIS = 10_000;
 
     private final World world;
     private final SortedMap<String, Long> idleSince = new TreeMap<>();
-    private final SortedMap<String, Boolean> judged = new TreeMap<>();
-    private long restGeneration;
+    private final SortedMap<String, Boolean> wasCoverable = new TreeMap<>();
+    private long stableGeneration;
 
     GapMonitor(World world) {
         this.world = world;
     }
 
-    /** What happened may have set back whoever was about to close a model's gap. */
-    void disturbed(String modelId) {
+    /** Restarts a model's timer, because a fault may have set back the work on its gap. */
+    void resetTimer(String modelId) {
         idleSince.remove(modelId);
-        judged.remove(modelId);
+        wasCoverable.remove(modelId);
     }
 
-    void look() {
+    void tick() {
         long now = world.nowMillis();
-        List<String> gaps = world.coverage().gaps();
+        List<String> gaps = world.coverage().uncoveredModels();
         idleSince.keySet().retainAll(gaps);
-        judged.keySet().retainAll(gaps);
+        wasCoverable.keySet().retainAll(gaps);
         for (String model : gaps) {
-            if (beingClosed(model)) {
-                disturbed(model);
+            if (isBeingClosed(model)) {
+                resetTimer(model);
                 continue;
             }
             long idle = now - idleSince.computeIfAbsent(model, _ -> now);
-            if (idle >= IDLE_MILLIS / 2 && !judged.containsKey(model)) {
-                judged.put(model, coverable(model));
+            if (idle >= MAX_IDLE_MILLIS / 2 && !wasCoverable.containsKey(model)) {
+                wasCoverable.put(model, isCoverable(model));
             }
-            if (idle >= IDLE_MILLIS) {
-                if (judged.getOrDefault(model, false) && coverable(model)) {
+            if (idle >= MAX_IDLE_MILLIS) {
+                if (wasCoverable.getOrDefault(model, false) && isCoverable(model)) {
                     throw new InvariantViolation(
                             "%s has a gap, there is memory for it, and nobody has done anything about it for %d s"
-                                    .formatted(name(model), idle / 1000));
+                                    .formatted(modelName(model), idle / 1000));
                 }
-                disturbed(model);
+                resetTimer(model);
             }
         }
     }
 
-    private boolean beingClosed(String model) {
+    private boolean isBeingClosed(String model) {
         for (VirtualWorker worker : world.workers()) {
-            if (worker.stays()) {
+            if (worker.isAvailableAndStaying()) {
                 for (VirtualShard shard : worker.shards()) {
-                    if (shard.key.modelId().equals(model) && shard.coming()) {
+                    if (shard.key.modelId().equals(model) && shard.isStarting()) {
                         return true;
                     }
                 }
@@ -84,45 +87,45 @@ final class GapMonitor {
     }
 
     /**
-     * Whether a plan from scratch, for those who are really here, covers a model beside all that is
-     * covered now or about to be: nobody need give up one model for another.
+     * Whether a plan from scratch for the live workers covers this model in addition to all models
+     * that are covered or about to be. The planner need not evict one model for another.
      */
-    private boolean coverable(String model) {
+    private boolean isCoverable(String model) {
         return fits(model, shortfalls());
     }
 
     private boolean fits(String model, SortedMap<String, String> shortfalls) {
-        List<String> gaps = world.coverage().gaps();
+        List<String> gaps = world.coverage().uncoveredModels();
         Span whole = new Span(0, world.footprint(model).blockCount());
-        return world.publishers().offered(model, whole)
+        return world.publishers().isFetchable(model, whole)
                 && !shortfalls.containsKey(model)
                 && shortfalls.keySet().stream()
-                        .allMatch(other -> gaps.contains(other) && !beingClosed(other));
+                        .allMatch(other -> gaps.contains(other) && !isBeingClosed(other));
     }
 
     private SortedMap<String, String> shortfalls() {
-        PoolState state = world.log().newest();
-        SortedMap<String, WorkerRecord> here = new TreeMap<>();
+        PoolState state = world.log().committed();
+        SortedMap<String, WorkerRecord> liveWorkers = new TreeMap<>();
         LeaseTable leases = new LeaseTable(world.nowMillis());
         for (WorkerRecord record : state.workers().values()) {
             VirtualWorker worker = world.worker(record.id());
-            if (worker != null && worker.stays()) {
-                here.put(record.id(), smaller(record));
+            if (worker != null && worker.isAvailableAndStaying()) {
+                liveWorkers.put(record.id(), withUsableMemory(record));
                 leases.attached(record.id(), world.nowMillis());
             }
         }
         PoolState fresh =
                 new PoolState(
                         state.policy(),
-                        here,
+                        liveWorkers,
                         state.models(),
                         Placement.EMPTY,
                         state.ticketKeys(),
                         List.of());
-        var presence = new Liveness(() -> fresh, leases, world::nowMillis).now();
+        var presence = new Liveness(() -> fresh, leases, world::nowMillis).snapshot();
         PlacementController decision = new PlacementController();
-        for (int look = 0; look < 2; look++) {
-            long millis = world.nowMillis() + look * PLANNER_QUIET_MILLIS;
+        for (int round = 0; round < 2; round++) {
+            long millis = world.nowMillis() + round * PLANNER_QUIET_MILLIS;
             var _ =
                     decision.decide(
                             new PlacementSnapshot(fresh, presence, new TreeSet<>(), false, millis));
@@ -130,51 +133,54 @@ final class GapMonitor {
         return decision.shortfalls();
     }
 
-    private static WorkerRecord smaller(WorkerRecord w) {
+    private static WorkerRecord withUsableMemory(WorkerRecord w) {
         return new WorkerRecord(
                 w.id(),
                 w.endpoint(),
                 w.software(),
                 w.library(),
-                (long) (w.memoryBytes() * USABLE),
+                (long) (w.memoryBytes() * USABLE_MEMORY_FRACTION),
                 w.decodeBytesPerSecond(),
                 w.threads(),
                 w.registeredAtMillis());
     }
 
-    /** After the world was left alone: all has come to rest. */
-    void demandRest() {
-        long changes = world.log().newest().placement().generation() - restGeneration;
-        if (changes > RESTLESS) {
+    /** Checks, after the faults have stopped, that the placement has stabilized. */
+    void checkPlacementStable() {
+        long changes = world.log().committed().placement().generation() - stableGeneration;
+        if (changes > MAX_LATE_PLACEMENTS) {
             throw new InvariantViolation(
                     "the world has healed and the placement still changes: %d times of late"
                             .formatted(changes));
         }
     }
 
-    /** Whether somebody still fetches or loads what closes a gap, perhaps over a slow disk. */
-    boolean closing() {
-        return world.coverage().gaps().stream().anyMatch(this::beingClosed);
+    /** Whether a worker is still fetching or loading a missing shard, perhaps on a slow disk. */
+    boolean isAnyGapClosing() {
+        return world.coverage().uncoveredModels().stream().anyMatch(this::isBeingClosed);
     }
 
-    /** After the world was left alone: everything is served that can be. */
-    void demandCovered() {
+    /** Checks, after the faults have stopped, that every model that fits is covered. */
+    void checkCovered() {
         SortedMap<String, String> shortfalls = shortfalls();
-        for (String model : world.coverage().gaps()) {
+        for (String model : world.coverage().uncoveredModels()) {
             if (fits(model, shortfalls)) {
                 throw new InvariantViolation(
                         "the world has healed, there is memory for %s, and it still has a gap"
-                                .formatted(name(model)));
+                                .formatted(modelName(model)));
             }
         }
     }
 
-    /** From now on the placement should hardly change: whoever came back has been given a place. */
-    void expectRest() {
-        restGeneration = world.log().newest().placement().generation();
+    /**
+     * Marks the point after which the placement should hardly change: returning workers have been
+     * placed.
+     */
+    void expectStablePlacement() {
+        stableGeneration = world.log().committed().placement().generation();
     }
 
-    private static String name(String model) {
+    private static String modelName(String model) {
         return model.substring(0, model.indexOf('@'));
     }
 }

@@ -1,12 +1,12 @@
 package coop.sahkar.deploy.simulate;
 
 /**
- * What a worker's computer can do, and what its donor says of it.
+ * A simulated worker's real and claimed capabilities.
  *
- * @param memoryBytes memory lent
- * @param bytesPerSecond weight bytes it passes per second in decode
- * @param claimedBytesPerSecond what it says of that
- * @param fetchBytesPerSecond how fast it gets tensors onto its disk
+ * @param memoryBytes the memory lent to the pool
+ * @param bytesPerSecond the real decode speed, in weight bytes per second
+ * @param claimedBytesPerSecond the decode speed that the worker reports
+ * @param fetchBytesPerSecond the speed of downloading tensors to disk
  */
 record Hardware(
         long memoryBytes,
@@ -16,17 +16,17 @@ record Hardware(
     private static final long MEGABYTE = 1_000_000;
     private static final long GIGABYTE = 1000 * MEGABYTE;
 
-    /** What a donor's computer may be; one in ten lies about its speed. */
-    static Hardware draw(SeededRandom chance) {
-        long speed = chance.spread(10 * GIGABYTE, 100 * GIGABYTE);
+    /** Generates random hardware; one worker in ten misreports its speed. */
+    static Hardware random(SeededRandom random) {
+        long speed = random.logUniform(10 * GIGABYTE, 100 * GIGABYTE);
         long claimed = speed;
-        if (chance.happens(0.1)) {
-            claimed = chance.happens(0.3) ? 0 : speed * chance.spread(2, 100);
+        if (random.happens(0.1)) {
+            claimed = random.happens(0.3) ? 0 : speed * random.logUniform(2, 100);
         }
         return new Hardware(
-                chance.spread(GIGABYTE, 16 * GIGABYTE),
+                random.logUniform(GIGABYTE, 16 * GIGABYTE),
                 speed,
                 claimed,
-                chance.spread(50 * MEGABYTE, 500 * MEGABYTE));
+                random.logUniform(50 * MEGABYTE, 500 * MEGABYTE));
     }
 }

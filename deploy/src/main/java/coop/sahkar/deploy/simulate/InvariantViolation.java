@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.simulate;
 
-/** Something that must never be has come about; the message is a sentence. */
+/** Thrown when a simulation invariant does not hold. */
 final class InvariantViolation extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    InvariantViolation(String sentence) {
-        super(sentence);
+    InvariantViolation(String message) {
+        super(message);
     }
 }

@@ -20,25 +20,31 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
-/** What must be true whatever happens. Each check says in a sentence what is not. */
+/**
+ * The invariants that must hold under any fault. A failed check throws a {@link
+ * InvariantViolation}.
+ */
 final class Invariants {
-    private static final int MOST_SHARDS_PER_WORKER = 4096;
+    private static final int MAX_SHARDS_PER_WORKER = 4096;
 
-    private final LedgerChecker books = new LedgerChecker();
+    private final LedgerChecker ledgerChecker = new LedgerChecker();
 
-    /** What must be true of the ledger. */
-    LedgerChecker books() {
-        return books;
+    LedgerChecker ledgerChecker() {
+        return ledgerChecker;
     }
 
-    /** A command was applied to what was committed before. */
-    void applied(PoolState before, Command command, Outcome outcome) {
-        books.applied(before, command, outcome);
+    /** Checks the state after a committed command was applied. */
+    void checkApplied(PoolState before, Command command, Outcome outcome) {
+        ledgerChecker.onApplied(before, command, outcome);
         PoolState after = outcome.state();
-        long was = before.placement().generation();
-        long is = after.placement().generation();
+        long oldGeneration = before.placement().generation();
+        long newGeneration = after.placement().generation();
         boolean adopts = command instanceof AdoptPlacement && outcome.refusal() == null;
-        require(is == (adopts ? was + 1 : was), "placement %d followed %d", is, was);
+        require(
+                newGeneration == (adopts ? oldGeneration + 1 : oldGeneration),
+                "placement %d followed %d",
+                newGeneration,
+                oldGeneration);
         require(
                 after.recent().size() <= Transition.MAX_RECENT,
                 "%d commands are remembered",
@@ -49,31 +55,31 @@ final class Invariants {
                 after.workers().size());
     }
 
-    /** The same command came a second time. */
-    void repeated(PoolState state, Outcome first, Outcome second) {
+    /** Checks that a duplicate command changes nothing and gets the same result. */
+    void checkIdempotent(PoolState state, Outcome first, Outcome second) {
         require(second.state().equals(state), "a command that came twice changed the state twice");
         require(
                 String.valueOf(first.refusal()).equals(String.valueOf(second.refusal())),
                 "a command that came twice was answered differently");
     }
 
-    /** Another coordinator applied the same command. */
-    void sameEverywhere(String coordinator, PoolState expected, PoolState actual) {
+    /** Checks that another coordinator reached the same state from the same command. */
+    void checkReplicaState(String coordinator, PoolState expected, PoolState actual) {
         require(expected.equals(actual), "%s came to another state from the same log", coordinator);
     }
 
-    /** A coordinator read its state from its disk. */
-    void recovered(PoolState written, PoolState read) {
+    /** Checks the state that a coordinator restored from disk. */
+    void checkSnapshotRoundTrip(PoolState written, PoolState read) {
         require(written.equals(read), "a state that was written was read otherwise");
     }
 
-    /** A coordinator's plan was adopted. */
-    void adopted(PlacementSnapshot sight, Placement next) {
-        next.assignments().forEach((worker, shards) -> fits(sight.state(), worker, shards));
-        new MakeBeforeBreak(sight, next).check();
+    /** Checks a newly adopted placement. */
+    void checkPlacement(PlacementSnapshot snapshot, Placement next) {
+        next.assignments().forEach((worker, shards) -> checkFits(snapshot.state(), worker, shards));
+        new MakeBeforeBreak(snapshot, next).check();
     }
 
-    private static void fits(PoolState state, String worker, List<AssignedShard> shards) {
+    private static void checkFits(PoolState state, String worker, List<AssignedShard> shards) {
         WorkerRecord record = state.workers().get(worker);
         require(record != null, "worker %s is placed and not known", worker);
         long bytes = 0;
@@ -92,14 +98,14 @@ final class Invariants {
                 bytes);
     }
 
-    /** A worker acted on what it was told. */
-    void reconciled(VirtualWorker worker) {
+    /** Checks a worker after it acted on its assignment. */
+    void checkReconciled(VirtualWorker worker) {
         require(
-                worker.desired().generation() >= worker.newestHeard(),
+                worker.desired().generation() >= worker.newestGeneration(),
                 "%s acts on placement %d though it was told of %d",
                 worker.id,
                 worker.desired().generation(),
-                worker.newestHeard());
+                worker.newestGeneration());
         long bytes = 0;
         for (VirtualShard shard : worker.shards()) {
             boolean inMemory =
@@ -115,54 +121,56 @@ final class Invariants {
                 worker.id,
                 bytes);
         require(
-                worker.shards().size() <= MOST_SHARDS_PER_WORKER,
+                worker.shards().size() <= MAX_SHARDS_PER_WORKER,
                 "%s has %d shards",
                 worker.id,
                 worker.shards().size());
     }
 
-    /** Everything that can be counted anew. */
-    void everything(World world) {
+    /** Checks everything that can be recomputed from scratch. */
+    void checkAll(World world) {
         for (VirtualWorker worker : world.workers()) {
-            logs(worker, world.scenario().logBytes());
+            checkBoundaryLogs(worker, world.scenario().logBytes());
             require(
-                    worker.held() <= ControlPath.MOST_HELD,
+                    worker.queuedCount() <= ControlPath.MAX_QUEUED,
                     "%d messages wait for %s",
-                    worker.held(),
+                    worker.queuedCount(),
                     worker.id);
         }
         require(
-                world.ring().mostWaiting() <= VirtualLink.MOST_WAITING,
+                world.ring().maxQueued() <= VirtualLink.MAX_QUEUED,
                 "%d messages wait on a link",
-                world.ring().mostWaiting());
-        for (String model : world.log().newest().models().keySet()) {
+                world.ring().maxQueued());
+        for (String model : world.log().committed().models().keySet()) {
             SortedMap<Span, Integer> counted = new TreeMap<>();
             for (VirtualWorker worker : world.workers()) {
-                if (worker.takesPart()) {
+                if (worker.isAvailable()) {
                     worker.shards().stream()
-                            .filter(s -> s.serving() && s.key.modelId().equals(model))
+                            .filter(s -> s.isServing() && s.key.modelId().equals(model))
                             .forEach(s -> counted.merge(s.key.span(), 1, Integer::sum));
                 }
             }
             require(
-                    counted.equals(world.coverage().serving(model)),
+                    counted.equals(world.coverage().replicaCounts(model)),
                     "the simulation counts wrongly who serves %s",
                     model);
         }
     }
 
-    private static void logs(VirtualWorker worker, long most) {
+    private static void checkBoundaryLogs(VirtualWorker worker, long maxBytes) {
         long logged = 0;
         for (VirtualStage stage : worker.stages()) {
             for (SessionSnapshot session : stage.engine().sessions()) {
                 logged += session.logBytes();
             }
         }
-        require(logged <= most, "the boundary logs of %s have %d bytes", worker.id, logged);
+        require(logged <= maxBytes, "the boundary logs of %s have %d bytes", worker.id, logged);
     }
 
-    /** A stage has taken messages in, or computed: nothing in it may belong to two. */
-    void sessions(String workerId, VirtualStage stage) {
+    /**
+     * Checks, after a stage received messages or computed, that its sessions share no resources.
+     */
+    void checkSessions(String workerId, VirtualStage stage) {
         StageShape shape = stage.model().shape();
         Set<Integer> sequences = new TreeSet<>();
         int held = 0;
@@ -170,13 +178,13 @@ final class Invariants {
         List<SessionSnapshot> sessions = stage.engine().sessions();
         for (SessionSnapshot session : sessions) {
             reserved += session.maxPositions();
-            if (session.outside()) {
-                continue; // on its way to another worker
+            if (session.isOffloaded()) {
+                continue; // migrating to another worker
             }
-            held += inCache(workerId, stage, session, sequences);
+            held += checkKvSequence(workerId, stage, session, sequences);
         }
-        for (SessionSnapshot rests : stage.engine().resting()) {
-            held += rests.outside() ? 0 : inCache(workerId, stage, rests, sequences);
+        for (SessionSnapshot cached : stage.engine().cachedSessions()) {
+            held += cached.isOffloaded() ? 0 : checkKvSequence(workerId, stage, cached, sequences);
         }
         require(
                 stage.model().usedCells() == held && reserved <= shape.kvCells(),
@@ -194,13 +202,15 @@ final class Invariants {
                 sessions.size());
     }
 
-    /** The positions of a session that has a sequence of the cache, and has it alone. */
-    private static int inCache(
+    /**
+     * Checks that a session has its KV cache sequence to itself, and returns its position count.
+     */
+    private static int checkKvSequence(
             String workerId, VirtualStage stage, SessionSnapshot session, Set<Integer> sequences) {
-        boolean alone = sequences.add(session.sequence());
+        boolean exclusive = sequences.add(session.sequence());
         int cells = stage.model().cells(session.sequence());
         require(
-                alone && cells == session.held() && session.end() <= session.maxPositions(),
+                exclusive && cells == session.held() && session.end() <= session.maxPositions(),
                 "on %s session %s says that it holds %d positions and %d wait; the KV has %d",
                 workerId,
                 session.session(),
@@ -210,24 +220,27 @@ final class Invariants {
         return session.held();
     }
 
-    /** The world has healed and all answers have ended: nothing of them may be left. */
-    void released(VirtualStage stage) {
+    /**
+     * Checks that a stage holds no resources once the world has healed and all generations have
+     * ended.
+     */
+    void checkReleased(VirtualStage stage) {
         require(
-                stage.engine().idle()
+                stage.engine().isIdle()
                         && stage.model().usedCells() == 0
-                        && stage.model().parked() == 0
+                        && stage.model().offloadedCount() == 0
                         && stage.engine().stats().kvReserved() == 0
                         && stage.engine().waitingRows() == 0
                         && stage.model().openSamplers() == 0,
                 "%s is left with sessions %s, though all answers have ended",
-                stage.shard().named(),
+                stage.shard().displayName(),
                 stage.engine().sessions());
     }
 
     @SuppressWarnings({"FormatStringAnnotation", "AnnotateFormatMethod"})
-    private static void require(boolean holds, String sentence, Object... values) {
-        if (!holds) {
-            throw new InvariantViolation(sentence.formatted(values));
+    private static void require(boolean condition, String format, Object... values) {
+        if (!condition) {
+            throw new InvariantViolation(format.formatted(values));
         }
     }
 }

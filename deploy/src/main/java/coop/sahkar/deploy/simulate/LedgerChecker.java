@@ -11,22 +11,21 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Keeps count beside the ledger: what each start of each coordinator has counted, and what of it
- * was posted. Nothing may be posted that was not counted, nothing twice, and nothing of a
- * coordinator that lives may be missing in the end.
+ * Checks the ledger against the usage that each run of each coordinator counted. Only counted usage
+ * may be posted, never twice, and a live coordinator must eventually post all of it.
  */
 final class LedgerChecker {
     private final SortedMap<String, Work> counted = new TreeMap<>();
     private final SortedMap<String, Work> posted = new TreeMap<>();
 
-    /** A coordinator counts something. */
-    void used(String coordinator, long run, UsageEvent use) {
-        Work work = Work.of(use.promptTokens(), use.answerTokens(), use.blockCount());
-        counted.merge(name(coordinator, run), work, Work::plus);
+    /** Records usage that a coordinator counted. */
+    void onUsage(String coordinator, long run, UsageEvent use) {
+        Work work = Work.of(use.promptTokens(), use.completionTokens(), use.blockCount());
+        counted.merge(runKey(coordinator, run), work, Work::plus);
     }
 
-    /** A command was applied to what was committed before. */
-    void applied(PoolState before, Command command, Outcome outcome) {
+    /** Checks the ledger after a committed command was applied. */
+    void onApplied(PoolState before, Command command, Outcome outcome) {
         if (!(command instanceof PostUsage(UsageBatch batch))) {
             return;
         }
@@ -34,32 +33,33 @@ final class LedgerChecker {
         if (after.ledger().sumMicros() != 0) {
             throw new InvariantViolation("the ledger adds up to " + after.ledger().sumMicros());
         }
-        if (after.ledger().counted().equals(before.ledger().counted())) {
+        if (after.ledger().lastBatches().equals(before.ledger().lastBatches())) {
             return;
         }
-        String name = name(batch.coordinator(), batch.run());
-        Work all = batch.payers().values().stream().reduce(Work.NONE, Work::plus);
-        Work sum = posted.merge(name, all, Work::plus);
-        Work most = counted.getOrDefault(name, Work.NONE);
-        if (sum.promptTokenBlocks() > most.promptTokenBlocks()
-                || sum.answerTokenBlocks() > most.answerTokenBlocks()) {
+        String name = runKey(batch.coordinator(), batch.run());
+        Work batchTotal = batch.payers().values().stream().reduce(Work.NONE, Work::plus);
+        Work postedTotal = posted.merge(name, batchTotal, Work::plus);
+        Work countedTotal = counted.getOrDefault(name, Work.NONE);
+        if (postedTotal.promptTokenBlocks() > countedTotal.promptTokenBlocks()
+                || postedTotal.completionTokenBlocks() > countedTotal.completionTokenBlocks()) {
             throw new InvariantViolation(
-                    "of %s %s was posted, and only %s counted".formatted(name, sum, most));
+                    "of %s %s was posted, and only %s counted"
+                            .formatted(name, postedTotal, countedTotal));
         }
     }
 
-    /** A coordinator lives and has posted everything. */
-    void settled(String coordinator, long run) {
-        String name = name(coordinator, run);
-        Work should = counted.getOrDefault(name, Work.NONE);
-        Work is = posted.getOrDefault(name, Work.NONE);
-        if (!is.equals(should)) {
+    /** Checks that a live coordinator has posted everything it counted. */
+    void checkFullyPosted(String coordinator, long run) {
+        String name = runKey(coordinator, run);
+        Work expected = counted.getOrDefault(name, Work.NONE);
+        Work actual = posted.getOrDefault(name, Work.NONE);
+        if (!actual.equals(expected)) {
             throw new InvariantViolation(
-                    "%s counted %s, and %s is in the ledger".formatted(name, should, is));
+                    "%s counted %s, and %s is in the ledger".formatted(name, expected, actual));
         }
     }
 
-    private static String name(String coordinator, long run) {
+    private static String runKey(String coordinator, long run) {
         return coordinator + " in run " + Long.toHexString(run);
     }
 }

@@ -14,31 +14,34 @@ import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
-/** What a coordinator knows to be usable stays so while a new placement comes into force. */
+/**
+ * Checks that a model which the coordinator knows to be usable stays usable while a new placement
+ * takes effect.
+ */
 final class MakeBeforeBreak {
-    private static final int MOST_CHARS_SHOWN = 2000;
+    private static final int MAX_CHARS_SHOWN = 2000;
 
-    private final PlacementSnapshot sight;
+    private final PlacementSnapshot snapshot;
     private final Placement current;
     private final Placement next;
     private final SortedMap<String, Model> models = new TreeMap<>();
 
-    /** Workers that can be several stages of a route. */
-    private final SortedSet<String> several = new TreeSet<>();
+    /** Workers that support being several stages of one route. */
+    private final SortedSet<String> multiStageWorkers = new TreeSet<>();
 
-    /** Who holds which spans of one model. */
+    /** The workers that hold each span of one model. */
     private static final class Holders {
         final SortedMap<Span, SortedSet<String>> bySpan = new TreeMap<>();
-        private final SortedMap<String, Integer> parts = new TreeMap<>();
+        private final SortedMap<String, Integer> shardCounts = new TreeMap<>();
 
         void add(Span span, String worker) {
             if (bySpan.computeIfAbsent(span, _ -> new TreeSet<>()).add(worker)) {
-                parts.merge(worker, 1, Integer::sum);
+                shardCounts.merge(worker, 1, Integer::sum);
             }
         }
 
-        /** Whether there is a chain of these workers, who can stand in it several times. */
-        boolean chainsOf(Set<String> workers, int blocks) {
+        /** Whether these workers cover all blocks, if each may appear several times. */
+        boolean hasChainWithin(Set<String> workers, int blocks) {
             SortedSet<Integer> reached = new TreeSet<>(List.of(0));
             bySpan.forEach((span, holders) -> {
                 if (reached.contains(span.first())
@@ -49,33 +52,37 @@ final class MakeBeforeBreak {
             return reached.contains(blocks);
         }
 
-        /** Whether there is a chain in which nobody stands twice: not every worker can. */
-        boolean chains(int blocks) {
-            return chains(0, blocks, new TreeSet<>());
+        /**
+         * Whether all blocks are covered with no worker appearing twice, which not all workers
+         * support.
+         */
+        boolean hasChainOfDistinctWorkers(int blocks) {
+            return hasChainOfDistinctWorkers(0, blocks, new TreeSet<>());
         }
 
-        private boolean chains(int from, int blocks, SortedSet<String> taken) {
+        private boolean hasChainOfDistinctWorkers(
+                int from, int blocks, SortedSet<String> usedWorkers) {
             if (from == blocks) {
                 return true;
             }
-            for (var held : bySpan.entrySet()) {
-                int end = held.getKey().end();
-                if (held.getKey().first() != from) {
+            for (var entry : bySpan.entrySet()) {
+                int end = entry.getKey().end();
+                if (entry.getKey().first() != from) {
                     continue;
                 }
-                if (held.getValue().stream()
-                        .anyMatch(worker -> parts.getOrDefault(worker, 0) == 1)) {
-                    if (chains(end, blocks, taken)) {
+                if (entry.getValue().stream()
+                        .anyMatch(worker -> shardCounts.getOrDefault(worker, 0) == 1)) {
+                    if (hasChainOfDistinctWorkers(end, blocks, usedWorkers)) {
                         return true;
                     }
                     continue;
                 }
-                for (String worker : held.getValue()) {
-                    if (taken.add(worker)) {
-                        if (chains(end, blocks, taken)) {
+                for (String worker : entry.getValue()) {
+                    if (usedWorkers.add(worker)) {
+                        if (hasChainOfDistinctWorkers(end, blocks, usedWorkers)) {
                             return true;
                         }
-                        taken.remove(worker);
+                        usedWorkers.remove(worker);
                     }
                 }
             }
@@ -83,113 +90,118 @@ final class MakeBeforeBreak {
         }
     }
 
-    /** One model's spans; those of workers that leave count in {@code all} ones only. */
+    /** One model's spans. Draining workers are included only in the {@code all...} fields. */
     private static final class Model {
         final Holders serving = new Holders();
-        final Holders staying = new Holders();
+        final Holders retained = new Holders();
         final Holders allServing = new Holders();
-        final Holders allStaying = new Holders();
-        final Holders given = new Holders();
-        boolean onlyLeaversGo = true;
+        final Holders allRetained = new Holders();
+        final Holders assigned = new Holders();
+        boolean onlyDrainingRemoved = true;
     }
 
     /**
-     * @param sight what the placement was decided on
+     * Prepares the check.
+     *
+     * @param snapshot the pool snapshot that the placement was planned from
      */
-    MakeBeforeBreak(PlacementSnapshot sight, Placement next) {
-        this.sight = sight;
-        this.current = sight.state().placement();
+    MakeBeforeBreak(PlacementSnapshot snapshot, Placement next) {
+        this.snapshot = snapshot;
+        this.current = snapshot.state().placement();
         this.next = next;
-        sight.state().models().keySet().forEach(id -> models.put(id, new Model()));
-        sight.presence().values().stream()
-                .filter(WorkerPresence::severalStages)
-                .forEach(worker -> several.add(worker.workerId()));
+        snapshot.state().models().keySet().forEach(id -> models.put(id, new Model()));
+        snapshot.presence().values().stream()
+                .filter(WorkerPresence::multiStage)
+                .forEach(worker -> multiStageWorkers.add(worker.workerId()));
     }
 
-    /** Throws where a model is broken before its replacement serves. */
+    /** Throws if a model loses coverage before its replacement shards serve. */
     void check() {
-        sight.presence().values().forEach(this::count);
+        snapshot.presence().values().forEach(this::count);
         models.forEach(this::check);
     }
 
     private void count(WorkerPresence worker) {
-        boolean leaves = worker.standing() == State.LEAVING;
-        List<AssignedShard> had = current.of(worker.workerId());
-        List<AssignedShard> gets = next.of(worker.workerId());
+        boolean draining = worker.state() == State.LEAVING;
+        List<AssignedShard> oldShards = current.of(worker.workerId());
+        List<AssignedShard> newShards = next.of(worker.workerId());
         for (ShardStatus shard : worker.shards()) {
             Model model = models.get(shard.modelId());
-            if (model != null && shard.serving() && has(had, shard)) {
-                count(model, shard.span(), worker.workerId(), leaves, has(gets, shard));
+            if (model != null && shard.serving() && contains(oldShards, shard)) {
+                count(model, shard.span(), worker.workerId(), draining, contains(newShards, shard));
             }
         }
-        boolean here = worker.standing() != State.GONE && !leaves;
-        for (AssignedShard shard : here ? gets : List.<AssignedShard>of()) {
+        boolean active = worker.state() != State.GONE && !draining;
+        for (AssignedShard shard : active ? newShards : List.<AssignedShard>of()) {
             Model model = models.get(shard.modelId());
             if (model != null) {
-                model.given.add(shard.span(), worker.workerId());
+                model.assigned.add(shard.span(), worker.workerId());
             }
         }
     }
 
     private static void count(
-            Model model, Span span, String worker, boolean leaves, boolean stays) {
+            Model model, Span span, String worker, boolean draining, boolean retained) {
         model.allServing.add(span, worker);
-        if (stays) {
-            model.allStaying.add(span, worker);
+        if (retained) {
+            model.allRetained.add(span, worker);
         }
-        if (!leaves) {
+        if (!draining) {
             model.serving.add(span, worker);
-            model.onlyLeaversGo &= stays;
-            if (stays) {
-                model.staying.add(span, worker);
+            model.onlyDrainingRemoved &= retained;
+            if (retained) {
+                model.retained.add(span, worker);
             }
         }
     }
 
     private void check(String id, Model model) {
-        if (breaks(id, model.serving, model.staying)) {
-            throw broken("breaks %s before its replacement is made", id, model.staying);
+        if (breaks(id, model.serving, model.retained)) {
+            throw violation("breaks %s before its replacement is made", id, model.retained);
         }
-        // Where nobody can take its place, one that leaves need not wait.
-        if (model.onlyLeaversGo
-                && chains(id, model.given)
-                && breaks(id, model.allServing, model.allStaying)) {
-            throw broken("lets a leaver go before others serve %s", id, model.allStaying);
+        // A draining worker need not wait if no other worker can replace it.
+        if (model.onlyDrainingRemoved
+                && hasChain(id, model.assigned)
+                && breaks(id, model.allServing, model.allRetained)) {
+            throw violation("lets a leaver go before others serve %s", id, model.allRetained);
         }
     }
 
     private boolean breaks(String id, Holders before, Holders after) {
-        return chains(id, before) && !chains(id, after);
+        return hasChain(id, before) && !hasChain(id, after);
     }
 
-    private boolean chains(String id, Holders holders) {
-        var model = sight.state().models().get(id);
+    private boolean hasChain(String id, Holders holders) {
+        var model = snapshot.state().models().get(id);
         int blocks = model == null ? 0 : model.manifest().blockCount();
-        return blocks > 0 && (holders.chains(blocks) || holders.chainsOf(several, blocks));
+        return blocks > 0
+                && (holders.hasChainOfDistinctWorkers(blocks)
+                        || holders.hasChainWithin(multiStageWorkers, blocks));
     }
 
-    private static boolean has(List<AssignedShard> shards, ShardStatus one) {
+    private static boolean contains(List<AssignedShard> shards, ShardStatus status) {
         for (AssignedShard shard : shards) {
-            boolean same = shard.span().equals(one.span()) && shard.kvCells() == one.kvCells();
-            if (same && shard.modelId().equals(one.modelId())) {
+            boolean same =
+                    shard.span().equals(status.span()) && shard.kvCells() == status.kvCells();
+            if (same && shard.modelId().equals(status.modelId())) {
                 return true;
             }
         }
         return false;
     }
 
-    private InvariantViolation broken(String what, String id, Holders stays) {
+    private InvariantViolation violation(String format, String id, Holders retained) {
         return new InvariantViolation(
                 "placement %d %s: of it only %s stay; from %s to %s"
                         .formatted(
                                 next.generation(),
-                                what.formatted(id.substring(0, id.indexOf('@'))),
-                                stays.bySpan.keySet(),
-                                shown(current),
-                                shown(next)));
+                                format.formatted(id.substring(0, id.indexOf('@'))),
+                                retained.bySpan.keySet(),
+                                describe(current),
+                                describe(next)));
     }
 
-    private static String shown(Placement placement) {
+    private static String describe(Placement placement) {
         StringBuilder text = new StringBuilder();
         placement
                 .assignments()
@@ -203,6 +215,6 @@ final class MakeBeforeBreak {
                                     .append(s.kvCells()));
                     text.append("; ");
                 });
-        return text.substring(0, Math.min(MOST_CHARS_SHOWN, text.length()));
+        return text.substring(0, Math.min(MAX_CHARS_SHOWN, text.length()));
     }
 }

@@ -3,12 +3,12 @@ package coop.sahkar.deploy.simulate;
 import coop.sahkar.worker.engine.StageMessage;
 import org.jspecify.annotations.Nullable;
 
-/** What becomes of a message between two stages before the network has it. */
+/** Lets a test alter or drop a message between two stages before it reaches the network. */
 @FunctionalInterface
 interface MessageInterceptor {
-    /** It stays what it is, as everywhere but in tests: a bad one must be noticed. */
-    MessageInterceptor HONEST = message -> message;
+    /** Leaves messages unchanged. Only tests that check the detection of corruption use another. */
+    MessageInterceptor PASS_THROUGH = message -> message;
 
-    /** The message that is sent instead; null for none. */
-    @Nullable StageMessage carry(StageMessage message);
+    /** Returns the message to send instead, or null to drop it. */
+    @Nullable StageMessage intercept(StageMessage message);
 }

@@ -6,24 +6,24 @@ import coop.sahkar.coordinator.state.Command;
 import java.util.List;
 import java.util.SortedMap;
 
-/** What decides on placements in a coordinator, from its start to its end. */
+/** Decides on placements for one run of a coordinator. Tests substitute faulty strategies. */
 interface PlacementStrategy {
-    /** What to propose now. */
-    List<Command> decide(PlacementSnapshot sight);
+    /** Returns the commands to propose. */
+    List<Command> decide(PlacementSnapshot snapshot);
 
-    /** Plans made since it began. */
+    /** The number of plans made so far. */
     long plansMade();
 
-    /** Why models cannot be placed whole, by model id. */
+    /** The reason why each incomplete model cannot be placed, by model id. */
     SortedMap<String, String> shortfalls();
 
-    /** What decides in production. */
+    /** The production planner. */
     static PlacementStrategy production() {
         PlacementController decision = new PlacementController();
         return new PlacementStrategy() {
             @Override
-            public List<Command> decide(PlacementSnapshot sight) {
-                return decision.decide(sight);
+            public List<Command> decide(PlacementSnapshot snapshot) {
+                return decision.decide(snapshot);
             }
 
             @Override

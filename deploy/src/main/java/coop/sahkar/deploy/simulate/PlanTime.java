@@ -7,60 +7,54 @@ import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How long one plan took here, and what of that was the planner's: on a machine with other work a
- * thread waits for a processor, and the virtual machine stops it and compiles beside it.
+ * The real time that one plan took. CPU time is recorded separately, because wall time also
+ * includes scheduling delay, GC pauses and competition from the JIT compiler.
  *
- * @param number which plan of its coordinator it was, from 1
- * @param wallNanos from beginning to end
- * @param processorNanos of it the thread computed; the same where the system does not say
- * @param collectedMillis meanwhile spent on collecting garbage
- * @param compiledMillis meanwhile spent on compiling, in other threads
+ * @param number the plan's number at its coordinator, from 1
+ * @param wallNanos the elapsed time
+ * @param cpuNanos the thread's CPU time; equal to the wall time if unsupported
+ * @param gcMillis garbage collection time during the plan
+ * @param jitMillis JIT compilation time during the plan, in other threads
  */
-record PlanTime(
-        long number,
-        long wallNanos,
-        long processorNanos,
-        long collectedMillis,
-        long compiledMillis) {
+record PlanTime(long number, long wallNanos, long cpuNanos, long gcMillis, long jitMillis) {
 
-    /** A reading of every clock. */
+    /** Reads all clocks. */
     static PlanTime now() {
         var threads = ManagementFactory.getThreadMXBean();
         long wall = System.nanoTime();
-        boolean tells = threads.isCurrentThreadCpuTimeSupported();
-        long collected = 0;
+        boolean hasCpuTime = threads.isCurrentThreadCpuTimeSupported();
+        long totalGcMillis = 0;
         for (GarbageCollectorMXBean collector : ManagementFactory.getGarbageCollectorMXBeans()) {
-            collected += Math.max(0, collector.getCollectionTime());
+            totalGcMillis += Math.max(0, collector.getCollectionTime());
         }
         @Nullable CompilationMXBean compiler = ManagementFactory.getCompilationMXBean();
         return new PlanTime(
                 0,
                 wall,
-                tells ? threads.getCurrentThreadCpuTime() : wall,
-                collected,
+                hasCpuTime ? threads.getCurrentThreadCpuTime() : wall,
+                totalGcMillis,
                 compiler == null ? 0 : compiler.getTotalCompilationTime());
     }
 
-    /** What has passed since this reading, for the plan of a number. */
-    PlanTime spent(long plan) {
+    /** The time elapsed since this reading, labelled with a plan number. */
+    PlanTime elapsed(long planNumber) {
         PlanTime end = now();
         return new PlanTime(
-                plan,
+                planNumber,
                 end.wallNanos - wallNanos,
-                end.processorNanos - processorNanos,
-                end.collectedMillis - collectedMillis,
-                end.compiledMillis - compiledMillis);
+                end.cpuNanos - cpuNanos,
+                end.gcMillis - gcMillis,
+                end.jitMillis - jitMillis);
     }
 
-    /** In words. */
     String text() {
         return String.format(
                 Locale.ROOT,
                 "number %d, %.1f ms: %.1f ms of processor time; meanwhile %d ms of collecting, %d ms of compiling",
                 number,
                 wallNanos / 1e6,
-                processorNanos / 1e6,
-                collectedMillis,
-                compiledMillis);
+                cpuNanos / 1e6,
+                gcMillis,
+                jitMillis);
     }
 }

@@ -7,80 +7,80 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * What is simulated. Everything else is drawn from the seed.
+ * The parameters of a simulation. Everything else is derived from the seed.
  *
- * @param seed what all chance is drawn from
- * @param workers how many there are at a time
- * @param models how many are published
- * @param coordinators how many share the log
- * @param troubleMillis how long the world is broken again and again
- * @param healMillis how long it is then left alone, before progress is demanded
- * @param replacedPerHour workers that leave for good and are replaced, in parts of all
- * @param troublesPerMinute crashes, stalls, cuts and restarts
- * @param generationsPerSecond questions asked
- * @param aimedTroubles the part of troubles that is aimed at workers and links which some answer
- *     runs through
- * @param logBytes what the boundary logs of one worker may keep together
- * @param logPages pages of disk behind that; 0 for none
- * @param lookMillis how often a coordinator considers the placement
- * @param publishersEnd whether publishers end once workers hold what they published, and come back
- *     to have it cut anew
- * @param policy the pool's rules
+ * @param seed the source of all randomness
+ * @param workers the number of workers at any time
+ * @param models the number of published models
+ * @param coordinators the number of coordinators
+ * @param faultMillis the duration of the fault injection phase
+ * @param healMillis the fault-free time after that, before liveness is checked
+ * @param replacedPerHour the fraction of workers that leave permanently and are replaced per hour
+ * @param faultsPerMinute the rate of crashes, stalls, partitions and restarts
+ * @param generationsPerSecond the request rate
+ * @param targetedFaultFraction the fraction of faults that target workers and links of a running
+ *     generation
+ * @param logBytes the memory for all boundary logs of one worker
+ * @param logPages disk pages that the boundary logs may spill to; 0 for none
+ * @param planIntervalMillis how often a coordinator reconsiders the placement
+ * @param publishersExit whether publishers exit once workers hold their model, and return to
+ *     reshard it
+ * @param policy the pool's policy
  */
 public record Scenario(
         long seed,
         int workers,
         int models,
         int coordinators,
-        long troubleMillis,
+        long faultMillis,
         long healMillis,
         double replacedPerHour,
-        double troublesPerMinute,
+        double faultsPerMinute,
         double generationsPerSecond,
-        double aimedTroubles,
+        double targetedFaultFraction,
         long logBytes,
         int logPages,
-        int lookMillis,
-        boolean publishersEnd,
+        int planIntervalMillis,
+        boolean publishersExit,
         Policy policy) {
-    /** Below so many workers everything is checked after every event. */
-    private static final int SMALL = 60;
+    /** Below this many workers, all invariants are checked after every event. */
+    private static final int LARGE_POOL_WORKERS = 60;
 
-    /** Boundary logs that evict nothing here. */
-    private static final long ALL_BYTES = LogStorage.MEMORY_BYTES;
+    /** Large enough that simulated boundary logs never evict. */
+    private static final long FULL_LOG_BYTES = LogStorage.MEMORY_BYTES;
 
     private static final long IDLE_MILLIS = 60_000;
-    private static final int MOST_WORKERS = 20_000;
-    private static final int MOST_MODELS = 1000;
+    private static final int MAX_WORKERS = 20_000;
+    private static final int MAX_MODELS = 1000;
     private static final long MINUTE = TimeUnit.MINUTES.toMillis(1);
 
     /**
-     * Checks the numbers.
+     * Validates the parameters.
      *
-     * @throws IllegalArgumentException in a sentence that names the number at fault
+     * @throws IllegalArgumentException naming the parameter that is out of range
      */
     public Scenario {
-        within("workers", workers, 1, MOST_WORKERS);
-        within("models", models, 1, MOST_MODELS);
-        within("coordinators", coordinators, 1, 9);
+        checkRange("workers", workers, 1, MAX_WORKERS);
+        checkRange("models", models, 1, MAX_MODELS);
+        checkRange("coordinators", coordinators, 1, 9);
     }
 
-    /** A small world full of trouble, different for every seed. */
+    /** A small pool with many faults, different for every seed. */
     public static Scenario small(long seed) {
-        SeededRandom chance = new SeededRandom(seed);
-        int workers = (int) chance.spread(2, 30);
+        SeededRandom random = new SeededRandom(seed);
+        int workers = (int) random.logUniform(2, 30);
         return new Scenario(
                 seed,
                 workers,
-                (int) chance.spread(1, 5),
-                chance.happens(0.5) ? 1 : 3,
-                chance.between(3, 8) * MINUTE,
+                (int) random.logUniform(1, 5),
+                random.happens(0.5) ? 1 : 3,
+                random.between(3, 8) * MINUTE,
                 3 * MINUTE,
-                chance.happens(0.3) ? 0 : chance.spread(1, 10),
-                chance.spread(1, 12),
-                chance.fraction() * 2,
+                random.happens(0.3) ? 0 : random.logUniform(1, 10),
+                random.logUniform(1, 12),
+                random.nextDouble() * 2,
                 0.2,
-                ALL_BYTES,
+                FULL_LOG_BYTES,
                 0,
                 100,
                 false,
@@ -88,53 +88,55 @@ public record Scenario(
     }
 
     /**
-     * A few machines on whose disks alone a model or two live, different for every seed; hardly
-     * anybody asks.
+     * A few workers whose disks hold the only copies of one or two models, with few requests.
+     * Different for every seed.
      */
-    public static Scenario kept(long seed) {
-        SeededRandom chance = new SeededRandom(seed ^ Long.MIN_VALUE);
+    public static Scenario withoutPublishers(long seed) {
+        SeededRandom random = new SeededRandom(seed ^ Long.MIN_VALUE);
         return new Scenario(
                 seed,
-                (int) chance.spread(2, 8),
-                (int) chance.spread(1, 2),
-                chance.happens(0.5) ? 1 : 3,
-                chance.between(3, 6) * MINUTE,
+                (int) random.logUniform(2, 8),
+                (int) random.logUniform(1, 2),
+                random.happens(0.5) ? 1 : 3,
+                random.between(3, 6) * MINUTE,
                 3 * MINUTE,
-                chance.happens(0.7) ? 0 : chance.spread(1, 10),
-                chance.spread(3, 15),
+                random.happens(0.7) ? 0 : random.logUniform(1, 10),
+                random.logUniform(3, 15),
                 0.1,
                 0.2,
-                ALL_BYTES,
+                FULL_LOG_BYTES,
                 0,
                 100,
                 true,
                 Policy.DEFAULT);
     }
 
-    /** A smaller world in which answers are hit again and again, different for every seed. */
+    /**
+     * A smaller pool in which faults keep hitting running generations, different for every seed.
+     */
     public static Scenario rough(long seed) {
-        SeededRandom chance = new SeededRandom(~seed);
+        SeededRandom random = new SeededRandom(~seed);
         return new Scenario(
                 seed,
-                (int) chance.spread(3, 14),
-                (int) chance.spread(1, 2),
-                chance.happens(0.5) ? 1 : 3,
-                chance.between(60, 150) * 1000,
+                (int) random.logUniform(3, 14),
+                (int) random.logUniform(1, 2),
+                random.happens(0.5) ? 1 : 3,
+                random.between(60, 150) * 1000,
                 3 * MINUTE,
-                chance.happens(0.5) ? 0 : chance.spread(1, 20),
-                chance.spread(5, 40),
-                0.5 + chance.fraction() * 3,
+                random.happens(0.5) ? 0 : random.logUniform(1, 20),
+                random.logUniform(5, 40),
+                0.5 + random.nextDouble() * 3,
                 0.8,
-                chance.pick(List.of(0L, 512L, 4096L, ALL_BYTES)),
-                chance.pick(List.of(0, 20, 1000, 100_000)),
+                random.pick(List.of(0L, 512L, 4096L, FULL_LOG_BYTES)),
+                random.pick(List.of(0, 20, 1000, 100_000)),
                 100,
                 false,
                 Policy.DEFAULT);
     }
 
-    /** A world of a given size: steady churn, and now and then some trouble. */
+    /** A pool of a given size with steady churn and occasional faults. */
     public static Scenario sized(long seed, int workers, int models, double hours) {
-        boolean large = workers >= SMALL;
+        boolean large = workers >= LARGE_POOL_WORKERS;
         return new Scenario(
                 seed,
                 workers,
@@ -146,35 +148,35 @@ public record Scenario(
                 2,
                 2,
                 0.2,
-                ALL_BYTES,
+                FULL_LOG_BYTES,
                 0,
                 large ? 500 : 100,
                 false,
                 Policy.DEFAULT);
     }
 
-    /** The bounds of its workers' engines. Sessions that are left behind are given up sooner. */
+    /** The workers' engine limits: the defaults, with a shorter timeout for abandoned sessions. */
     EngineLimits engineLimits() {
-        EngineLimits usual = EngineLimits.DEFAULT;
+        EngineLimits defaults = EngineLimits.DEFAULT;
         return new EngineLimits(
-                usual.mailboxMessages(),
-                usual.mailboxRows(),
-                usual.replayBytes(),
+                defaults.mailboxMessages(),
+                defaults.mailboxRows(),
+                defaults.replayBytes(),
                 IDLE_MILLIS,
-                usual.stallMillis(),
-                usual.askAgainMillis(),
-                usual.retryAfterMillis(),
-                usual.closeMillis());
+                defaults.stallMillis(),
+                defaults.resendRetryMillis(),
+                defaults.retryAfterMillis(),
+                defaults.closeTimeoutMillis());
     }
 
     boolean checksEveryEvent() {
-        return workers < SMALL;
+        return workers < LARGE_POOL_WORKERS;
     }
 
-    private static void within(String name, int value, int least, int most) {
-        if (value < least || value > most) {
+    private static void checkRange(String name, int value, int min, int max) {
+        if (value < min || value > max) {
             throw new IllegalArgumentException(
-                    "%s is %d but must lie between %d and %d".formatted(name, value, least, most));
+                    "%s is %d but must lie between %d and %d".formatted(name, value, min, max));
         }
     }
 }

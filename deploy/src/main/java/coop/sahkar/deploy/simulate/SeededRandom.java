@@ -3,7 +3,7 @@ package coop.sahkar.deploy.simulate;
 import java.util.List;
 import java.util.SplittableRandom;
 
-/** Everything that is left to chance, drawn from the seed alone. */
+/** The simulation's only source of randomness, determined by the seed. */
 final class SeededRandom {
     private final SplittableRandom random;
 
@@ -15,12 +15,12 @@ final class SeededRandom {
         this.random = random;
     }
 
-    /** Another stream of its own: what one part draws moves nothing in another. */
+    /** Creates an independent stream, so that one component's draws do not affect another's. */
     SeededRandom split() {
         return new SeededRandom(random.split());
     }
 
-    /** For code that takes a generator. */
+    /** The underlying generator, for production code that takes one. */
     SplittableRandom generator() {
         return random;
     }
@@ -29,35 +29,35 @@ final class SeededRandom {
         return random.nextDouble() < probability;
     }
 
-    /** From {@code least} to {@code most}, both possible. */
-    long between(long least, long most) {
-        return least == most ? least : random.nextLong(least, most + 1);
+    /** A uniform value; both bounds are inclusive. */
+    long between(long min, long max) {
+        return min == max ? min : random.nextLong(min, max + 1);
     }
 
     int below(int bound) {
         return random.nextInt(bound);
     }
 
-    double fraction() {
+    double nextDouble() {
         return random.nextDouble();
     }
 
-    /** Between the two, small ones as likely as large ones. */
-    long spread(long least, long most) {
-        return (long) (least * StrictMath.pow((double) most / least, random.nextDouble()));
+    /** A value between the bounds, with each order of magnitude equally likely. */
+    long logUniform(long min, long max) {
+        return (long) (min * StrictMath.pow((double) max / min, random.nextDouble()));
     }
 
-    /** Milliseconds until something that happens so many times a second happens next. */
-    long untilNext(double perSecond) {
+    /** Milliseconds until the next event of a Poisson process with the given rate. */
+    long millisUntilNext(double perSecond) {
         double seconds = -StrictMath.log(1 - random.nextDouble()) / perSecond;
         return Math.max(1, (long) (seconds * 1000));
     }
 
-    <T> T pick(List<T> from) {
-        return from.get(random.nextInt(from.size()));
+    <T> T pick(List<T> items) {
+        return items.get(random.nextInt(items.size()));
     }
 
-    long bits() {
+    long nextLong() {
         return random.nextLong();
     }
 }

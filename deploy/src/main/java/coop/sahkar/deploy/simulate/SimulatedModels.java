@@ -8,31 +8,31 @@ import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
 import java.util.List;
 
-/** Manifests of models that do not exist, of sizes that people run. */
+/** Manifests of synthetic models with realistic sizes. */
 final class SimulatedModels {
     private static final long MEGABYTE = 1_000_000;
 
-    /** ggml's number of the type whose elements are bytes. */
-    private static final int BYTES = 24;
+    /** The ggml type with one byte per element. */
+    private static final int GGML_TYPE_I8 = 24;
 
     private static final int SHA256_BYTES = 32;
     private static final ByteString CHECKSUM = ByteString.copyFrom(new byte[SHA256_BYTES]);
     private static final long HEADER_BYTES = 4096;
 
-    /** The architecture of models that keep a running state. */
+    /** An architecture with recurrent state. */
     static final String HYBRID = "qwen35";
 
     private static final int HYBRID_ONE_IN = 4;
 
     private SimulatedModels() {}
 
-    /** The model of a number; sizes by chance. */
-    static ModelManifest draw(int number, SeededRandom chance) {
-        int blocks = (int) chance.spread(4, 48);
-        long blockBytes = chance.spread(20 * MEGABYTE, 160 * MEGABYTE);
-        long embeddingBytes = chance.spread(20 * MEGABYTE, 300 * MEGABYTE);
-        int grain = chance.happens(0.2) ? Math.min(blocks, 1 + chance.below(4)) : 1;
-        long kvBytes = chance.spread(1024, 8192);
+    /** Generates the model with this number, with random sizes. */
+    static ModelManifest random(int number, SeededRandom random) {
+        int blocks = (int) random.logUniform(4, 48);
+        long blockBytes = random.logUniform(20 * MEGABYTE, 160 * MEGABYTE);
+        long embeddingBytes = random.logUniform(20 * MEGABYTE, 300 * MEGABYTE);
+        int grain = random.happens(0.2) ? Math.min(blocks, 1 + random.below(4)) : 1;
+        long kvBytes = random.logUniform(1024, 8192);
         byte[] digest = new byte[SHA256_BYTES];
         digest[0] = (byte) (number >> 8);
         digest[1] = (byte) number;
@@ -51,20 +51,20 @@ final class SimulatedModels {
                         .setGgufVersion(3)
                         .setAttentionHeads(32)
                         .setKvBytesPerPositionPerBlock(kvBytes);
-        long offset = add(manifest, "token_embd.weight", HEADER_BYTES, embeddingBytes);
+        long offset = addTensor(manifest, "token_embd.weight", HEADER_BYTES, embeddingBytes);
         for (int i = 0; i < blocks; i++) {
-            offset = add(manifest, "blk." + i + ".ffn_up.weight", offset, blockBytes);
+            offset = addTensor(manifest, "blk." + i + ".ffn_up.weight", offset, blockBytes);
         }
-        offset = add(manifest, "output_norm.weight", offset, 4096);
+        offset = addTensor(manifest, "output_norm.weight", offset, 4096);
         manifest.setFileBytes(offset).setKeyValues(blob(24, HEADER_BYTES - 24));
         return ManifestReader.read(manifest.build().toByteArray());
     }
 
-    private static long add(Manifest.Builder manifest, String name, long offset, long bytes) {
+    private static long addTensor(Manifest.Builder manifest, String name, long offset, long bytes) {
         manifest.addTensors(
                 TensorEntryMessage.newBuilder()
                         .setName(name)
-                        .setType(BYTES)
+                        .setType(GGML_TYPE_I8)
                         .addAllShape(List.of(bytes))
                         .setData(blob(offset, bytes)));
         return offset + bytes;

@@ -11,50 +11,53 @@ public final class Simulation {
     private Simulation() {}
 
     /**
-     * Runs it from beginning to end, in virtual time and as fast as this machine can.
+     * Runs a scenario to its end in virtual time, as fast as possible.
      *
-     * @param reader hears every line of the trace as it comes
-     * @throws SimulationFailure if something came about that must never be; the message has the
-     *     seed, what it was, and what led to it
+     * @param traceListener receives every trace line immediately
+     * @throws SimulationFailure if an invariant is violated; the message has the seed, the
+     *     violation and the preceding trace
      */
-    public static SimulationReport run(Scenario scenario, Consumer<String> reader) {
-        return run(scenario, reader, PlacementStrategy::production, MessageInterceptor.HONEST);
+    public static SimulationReport run(Scenario scenario, Consumer<String> traceListener) {
+        return run(
+                scenario,
+                traceListener,
+                PlacementStrategy::production,
+                MessageInterceptor.PASS_THROUGH);
     }
 
     /**
-     * The same with other plans than those of production, or with messages that are spoiled: that
-     * must be noticed.
+     * Runs with a faulty planner or corrupted messages, to test that the invariants detect them.
      *
-     * @param planning what a coordinator that starts decides with
-     * @param carrier what becomes of messages between stages
+     * @param strategy supplies the placement strategy of each starting coordinator
+     * @param interceptor may alter or drop messages between stages
      */
     static SimulationReport run(
             Scenario scenario,
-            Consumer<String> reader,
-            Supplier<PlacementStrategy> planning,
-            MessageInterceptor carrier) {
-        long began = System.nanoTime();
-        World world = new World(scenario, reader, planning, carrier);
+            Consumer<String> traceListener,
+            Supplier<PlacementStrategy> strategy,
+            MessageInterceptor interceptor) {
+        long startNanos = System.nanoTime();
+        World world = new World(scenario, traceListener, strategy, interceptor);
         try {
             world.run();
-        } catch (RuntimeException broken) {
-            throw new SimulationFailure(message(scenario, world, broken), broken);
+        } catch (RuntimeException failure) {
+            throw new SimulationFailure(failureMessage(scenario, world, failure), failure);
         }
-        return SimulationReport.of(world, System.nanoTime() - began);
+        return SimulationReport.of(world, System.nanoTime() - startNanos);
     }
 
-    private static String message(Scenario scenario, World world, RuntimeException broken) {
+    private static String failureMessage(Scenario scenario, World world, RuntimeException failure) {
         List<String> lines = world.trace().lines();
         List<String> last = lines.subList(Math.max(0, lines.size() - LINES_SHOWN), lines.size());
-        String what =
-                broken instanceof InvariantViolation
-                        ? String.valueOf(broken.getMessage())
-                        : broken.toString();
+        String reason =
+                failure instanceof InvariantViolation
+                        ? String.valueOf(failure.getMessage())
+                        : failure.toString();
         return "seed %d, after %.3f simulated seconds: %s%n%s%nwhat led to it:%n%s"
                 .formatted(
                         scenario.seed(),
                         world.simulatedSeconds(),
-                        what,
+                        reason,
                         scenario,
                         String.join(System.lineSeparator(), last));
     }

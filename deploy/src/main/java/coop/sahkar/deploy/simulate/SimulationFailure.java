@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.simulate;
 
-/** A simulated pool did what it must never do. */
+/** Thrown when a simulated pool violates an invariant. */
 public final class SimulationFailure extends RuntimeException {
     private static final long serialVersionUID = 1;
 

@@ -10,36 +10,38 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * What came of one run.
+ * The results of one simulation run.
  *
- * @param seed of the run
- * @param simulatedSeconds how long it was there
- * @param seconds how long it took here
- * @param events how much happened
- * @param traceHash equal for equal runs
- * @param availability part of all models' time in which they could be used
- * @param gapMillis lengths of the gaps in models that had been covered
- * @param plans what each plan took here
- * @param generation placements adopted
- * @param fetches shards fetched
- * @param fetchedBytes their bytes
- * @param asked generations asked for
- * @param finished those that came to their end
- * @param repaired those of them that went on along another route
- * @param refused those that were refused at once, by kind
- * @param failed those that were begun and failed, by kind
- * @param pauseMillis from the last token before a repair to the first after it, as the reader sees
- * @param tokens committed in all
- * @param tokensWanted asked for in all
- * @param tokensPossible what all memory bandwidth that was there could decode, one token at a time
- * @param leavingMillis from a worker's word that it leaves to its end
- * @param leaversCutOff those of them that had not handed over everything in their time
- * @param newcomerMillis from a worker's start to its first shard
- * @param workersRefused times that the pool let a worker not in
- * @param reuse what was not computed again
- * @param routes routes drawn
- * @param routesOfSeveralStages those in which a worker is several stages
- * @param troubles what went wrong, by kind
+ * @param seed the run's seed
+ * @param simulatedSeconds the virtual duration
+ * @param seconds the real duration
+ * @param events the number of events
+ * @param traceHash equal for identical runs
+ * @param availability the fraction of time in which models were usable
+ * @param gapMillis the durations of outages of models that had been covered
+ * @param plans the real time of each plan
+ * @param generation the number of placements adopted
+ * @param fetches the number of shards fetched
+ * @param fetchedBytes their total size
+ * @param requested generations requested
+ * @param finished generations completed
+ * @param repaired completed generations that changed their route
+ * @param rejected requests rejected immediately, by kind
+ * @param failed generations that failed after starting, by kind
+ * @param pauseMillis the stalls that clients saw, from the last token before a repair to the first
+ *     after it
+ * @param tokens tokens committed in total
+ * @param tokensRequested tokens requested in total
+ * @param tokenCapacity tokens that the available memory bandwidth could have decoded without
+ *     batching
+ * @param drainMillis the times from the start of a worker's drain to its exit
+ * @param incompleteDrains draining workers that exited before handing over all shards
+ * @param firstAssignmentMillis the times from a worker's start to its first shard
+ * @param workersRejected how often the pool rejected a worker
+ * @param reuse the recomputation that was avoided
+ * @param routes the number of routes selected
+ * @param multiStageRoutes routes in which one worker is several stages
+ * @param faults injected faults, by kind
  */
 public record SimulationReport(
         long seed,
@@ -53,160 +55,163 @@ public record SimulationReport(
         long generation,
         int fetches,
         long fetchedBytes,
-        int asked,
+        int requested,
         int finished,
         int repaired,
-        SortedMap<Problem.Kind, Integer> refused,
+        SortedMap<Problem.Kind, Integer> rejected,
         SortedMap<Problem.Kind, Integer> failed,
         List<Long> pauseMillis,
         long tokens,
-        long tokensWanted,
-        double tokensPossible,
-        List<Long> leavingMillis,
-        int leaversCutOff,
-        List<Long> newcomerMillis,
-        int workersRefused,
+        long tokensRequested,
+        double tokenCapacity,
+        List<Long> drainMillis,
+        int incompleteDrains,
+        List<Long> firstAssignmentMillis,
+        int workersRejected,
         Reuse reuse,
         int routes,
-        int routesOfSeveralStages,
-        SortedMap<String, Integer> troubles) {
+        int multiStageRoutes,
+        SortedMap<String, Integer> faults) {
 
     /**
-     * What was not computed again.
+     * The recomputation avoided by prefix caching, KV cache migration and boundary logs.
      *
-     * @param turns next turns of chats
-     * @param rowsReused positions that stages still had of the turns before
-     * @param moved sessions whose KV went over from a worker that left
-     * @param rowsMoved positions of those
-     * @param notMoved sessions for which that was tried in vain
-     * @param pagesWritten pages of boundary logs that went to disk
-     * @param pagesRead those that were read back
+     * @param turns follow-up turns of chats
+     * @param rowsReused positions served from the prefix cache
+     * @param migrated sessions whose KV cache was migrated from a draining worker
+     * @param rowsMigrated the positions of those sessions
+     * @param failedMigrations sessions whose migration failed
+     * @param pagesWritten boundary log pages spilled to disk
+     * @param pagesRead pages read back
      */
     public record Reuse(
             int turns,
             long rowsReused,
-            long moved,
-            long rowsMoved,
-            long notMoved,
+            long migrated,
+            long rowsMigrated,
+            long failedMigrations,
             int pagesWritten,
             int pagesRead) {}
 
     static SimulationReport of(World world, long nanos) {
-        world.countUp();
-        SimulationStats tally = world.tally();
+        world.collectStats();
+        SimulationStats stats = world.stats();
         return new SimulationReport(
                 world.scenario().seed(),
                 world.simulatedSeconds(),
                 nanos / 1e9,
-                world.agenda().happened(),
+                world.scheduler().eventCount(),
                 world.trace().hash(),
                 world.availability(),
                 world.coverage().gapMillis(),
-                List.copyOf(tally.plans),
-                world.log().newest().placement().generation(),
-                tally.fetches,
-                tally.fetchedBytes,
-                tally.asked,
-                tally.finished,
-                tally.survived,
-                new TreeMap<>(tally.refusals),
-                new TreeMap<>(tally.failures),
-                List.copyOf(tally.pauseMillis),
-                tally.tokens,
-                tally.tokensWanted,
-                tally.tokensPossible,
-                List.copyOf(tally.leavingMillis),
-                tally.leaversCutOff,
-                List.copyOf(tally.newcomerMillis),
-                tally.workersRefused,
+                List.copyOf(stats.plans),
+                world.log().committed().placement().generation(),
+                stats.fetches,
+                stats.fetchedBytes,
+                stats.requested,
+                stats.finished,
+                stats.finishedAfterRepair,
+                new TreeMap<>(stats.rejections),
+                new TreeMap<>(stats.failures),
+                List.copyOf(stats.pauseMillis),
+                stats.tokens,
+                stats.tokensRequested,
+                stats.tokenCapacity,
+                List.copyOf(stats.drainMillis),
+                stats.incompleteDrains,
+                List.copyOf(stats.firstAssignmentMillis),
+                stats.workersRejected,
                 new Reuse(
-                        tally.turns,
-                        tally.rowsReused,
-                        tally.moved,
-                        tally.rowsMoved,
-                        tally.notMoved,
-                        tally.pagesWritten,
-                        tally.pagesRead),
-                tally.routes,
-                tally.routesOfSeveralStages,
-                new TreeMap<>(tally.troubles));
+                        stats.turns,
+                        stats.rowsReused,
+                        stats.migrated,
+                        stats.rowsMigrated,
+                        stats.failedMigrations,
+                        stats.pagesWritten,
+                        stats.pagesRead),
+                stats.routes,
+                stats.multiStageRoutes,
+                new TreeMap<>(stats.faults));
     }
 
-    /** The value that {@code part} of all samples do not exceed; 0 without samples. */
-    static long percentile(List<Long> samples, double part) {
+    /**
+     * The smallest value that the given fraction of the samples do not exceed; 0 without samples.
+     */
+    static long percentile(List<Long> samples, double fraction) {
         if (samples.isEmpty()) {
             return 0;
         }
         List<Long> sorted = samples.stream().sorted().toList();
-        int at = (int) Math.ceil(part * sorted.size()) - 1;
-        return sorted.get(Math.clamp(at, 0, sorted.size() - 1));
+        int index = (int) Math.ceil(fraction * sorted.size()) - 1;
+        return sorted.get(Math.clamp(index, 0, sorted.size() - 1));
     }
 
-    /** As people read it. */
+    /** Formats the report for the terminal. */
     public String text() {
         Table table = new Table("what", "how much");
         table.row(
                 "seed " + seed,
-                say(
+                format(
                         "%.0f simulated seconds in %.1f s, %d events",
                         simulatedSeconds, seconds, events));
-        table.row("trouble", troubles);
-        table.row("models usable", say("%.3f %% of their time", 100 * availability));
-        table.row("gaps", gapMillis.size() + spread(gapMillis, 1000, "s"));
+        table.row("trouble", faults);
+        table.row("models usable", format("%.3f %% of their time", 100 * availability));
+        table.row("gaps", gapMillis.size() + formatPercentiles(gapMillis, 1000, "s"));
         List<Long> wall = plans.stream().map(PlanTime::wallNanos).toList();
-        List<Long> processor = plans.stream().map(PlanTime::processorNanos).toList();
+        List<Long> cpu = plans.stream().map(PlanTime::cpuNanos).toList();
         table.row("placements", generation);
-        table.row("plans", plans.size() + spread(wall, 1e6, "ms"));
-        table.row("of processor time", spread(processor, 1e6, "ms").replaceFirst("^, ", ""));
+        table.row("plans", plans.size() + formatPercentiles(wall, 1e6, "ms"));
+        table.row("of processor time", formatPercentiles(cpu, 1e6, "ms").replaceFirst("^, ", ""));
         plans.stream()
                 .max(Comparator.comparingLong(PlanTime::wallNanos))
                 .ifPresent(slowest -> table.row("slowest plan", slowest.text()));
         table.row("fetched", fetches + " shards, " + HumanFormat.bytes(fetchedBytes));
         table.row(
                 "generations",
-                say(
+                format(
                         "%d asked, %d finished (%d after a repair), refused %s, failed %s",
-                        asked, finished, repaired, refused, failed));
+                        requested, finished, repaired, rejected, failed));
         table.row(
                 "routes",
-                say("%d, %d with a worker in several stages", routes, routesOfSeveralStages));
-        table.row("pauses", pauseMillis.size() + spread(pauseMillis, 1000, "s"));
+                format("%d, %d with a worker in several stages", routes, multiStageRoutes));
+        table.row("pauses", pauseMillis.size() + formatPercentiles(pauseMillis, 1000, "s"));
         double time = Math.max(1, simulatedSeconds);
         table.row(
                 "tokens a second",
-                say(
+                format(
                         "%.1f served of %.1f asked for; bandwidth for %.0f",
-                        tokens / time, tokensWanted / time, tokensPossible / time));
+                        tokens / time, tokensRequested / time, tokenCapacity / time));
         table.row(
                 "leavers",
-                say("%d, %d of them cut off", leavingMillis.size(), leaversCutOff)
-                        + spread(leavingMillis, 1000, "s to their end"));
+                format("%d, %d of them cut off", drainMillis.size(), incompleteDrains)
+                        + formatPercentiles(drainMillis, 1000, "s to their end"));
         table.row(
                 "newcomers",
-                newcomerMillis.size() + spread(newcomerMillis, 1000, "s to their work"));
-        table.row("workers not let in", workersRefused);
+                firstAssignmentMillis.size()
+                        + formatPercentiles(firstAssignmentMillis, 1000, "s to their work"));
+        table.row("workers not let in", workersRejected);
         table.row(
                 "next turns",
-                say(
+                format(
                         "%d; stages had kept %d positions for them and for chats that began alike",
                         reuse.turns, reuse.rowsReused));
         table.row(
                 "KV moved",
-                say(
+                format(
                         "of %d sessions, %d positions; %d were computed after all",
-                        reuse.moved, reuse.rowsMoved, reuse.notMoved));
+                        reuse.migrated, reuse.rowsMigrated, reuse.failedMigrations));
         table.row(
                 "log pages",
-                say("%d written to disk, %d read back", reuse.pagesWritten, reuse.pagesRead));
+                format("%d written to disk, %d read back", reuse.pagesWritten, reuse.pagesRead));
         table.row("trace", Long.toHexString(traceHash));
         return table.toString();
     }
 
-    private static String spread(List<Long> samples, double unit, String name) {
+    private static String formatPercentiles(List<Long> samples, double unit, String name) {
         if (samples.isEmpty()) {
             return "";
         }
-        return say(
+        return format(
                 ", p50 %.1f, p95 %.1f, p99 %.1f, most %.1f %s",
                 percentile(samples, 0.5) / unit,
                 percentile(samples, 0.95) / unit,
@@ -216,7 +221,7 @@ public record SimulationReport(
     }
 
     @SuppressWarnings({"FormatStringAnnotation", "AnnotateFormatMethod"})
-    private static String say(String format, Object... values) {
+    private static String format(String format, Object... values) {
         return String.format(Locale.ROOT, format, values);
     }
 }

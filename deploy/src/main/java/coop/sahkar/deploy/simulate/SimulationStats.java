@@ -8,128 +8,128 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** Counts what happened. */
+/** The counters and samples collected during a simulation run. */
 final class SimulationStats {
-    private static final int SAMPLES_KEPT = 1_000_000;
+    private static final int MAX_SAMPLES = 1_000_000;
 
     final List<PlanTime> plans = new ArrayList<>();
     final List<Long> pauseMillis = new ArrayList<>();
-    final List<Long> leavingMillis = new ArrayList<>();
-    final List<Long> newcomerMillis = new ArrayList<>();
-    final SortedMap<Problem.Kind, Integer> refusals = new TreeMap<>();
+    final List<Long> drainMillis = new ArrayList<>();
+    final List<Long> firstAssignmentMillis = new ArrayList<>();
+    final SortedMap<Problem.Kind, Integer> rejections = new TreeMap<>();
     final SortedMap<Problem.Kind, Integer> failures = new TreeMap<>();
-    final SortedMap<String, Integer> troubles = new TreeMap<>();
-    int asked;
+    final SortedMap<String, Integer> faults = new TreeMap<>();
+    int requested;
     int finished;
-    int survived;
+    int finishedAfterRepair;
     long tokens;
-    long tokensWanted;
-    double tokensPossible;
+    long tokensRequested;
+    double tokenCapacity;
     int fetches;
     long fetchedBytes;
-    int workersRefused;
-    int leaversCutOff;
+    int workersRejected;
+    int incompleteDrains;
     int turns;
     long rowsReused;
-    long moved;
-    long rowsMoved;
-    long notMoved;
+    long migrated;
+    long rowsMigrated;
+    long failedMigrations;
     int pagesWritten;
     int pagesRead;
     int routes;
-    int routesOfSeveralStages;
+    int multiStageRoutes;
 
-    void planned(PlanTime time) {
-        keep(plans, time);
+    void recordPlan(PlanTime time) {
+        addSample(plans, time);
     }
 
-    void fetched(long bytes) {
+    void recordFetch(long bytes) {
         fetches++;
         fetchedBytes += bytes;
     }
 
-    void asked(int wanted) {
-        asked++;
-        tokensWanted += wanted;
+    void recordRequest(int expectedTokens) {
+        requested++;
+        tokensRequested += expectedTokens;
     }
 
-    /**
-     * What all memory bandwidth that is there could have decoded meanwhile, one token at a time.
-     */
-    void possible(double tokens) {
-        tokensPossible += tokens;
+    /** Adds the tokens that the available memory bandwidth could have decoded without batching. */
+    void addTokenCapacity(double tokens) {
+        tokenCapacity += tokens;
     }
 
-    /** A worker that started was given something to do. */
-    void employed(long millis) {
-        keep(newcomerMillis, millis);
+    /** Records the time from a worker's start to its first shard. */
+    void recordFirstAssignment(long millis) {
+        addSample(firstAssignmentMillis, millis);
     }
 
-    /**
-     * A worker that was about to leave has gone; {@code empty} says whether it had nothing left.
-     */
-    void left(long millis, boolean empty) {
-        keep(leavingMillis, millis);
-        leaversCutOff += empty ? 0 : 1;
+    /** Records a draining worker's exit; {@code complete} means that it had no shards left. */
+    void recordDrain(long millis, boolean complete) {
+        addSample(drainMillis, millis);
+        incompleteDrains += complete ? 0 : 1;
     }
 
-    /** A chat's next turn is asked. */
-    void turn() {
+    /** Records a follow-up turn of a chat. */
+    void recordTurn() {
         turns++;
     }
 
-    /** A stage is no more, or the run is over. */
-    void stage(StageStats stats) {
+    /** Adds a stage's counters when it closes or the run ends. */
+    void addStageStats(StageStats stats) {
         rowsReused += stats.rowsReused();
-        moved += stats.moved();
-        rowsMoved += stats.rowsMoved();
-        notMoved += stats.notMoved();
+        migrated += stats.kvTransfers();
+        rowsMigrated += stats.rowsTransferred();
+        failedMigrations += stats.kvTransferFailures();
     }
 
-    /** The same of a worker's disk. */
-    void disk(SimulatedDisk disk) {
-        pagesWritten += disk.written();
-        pagesRead += disk.read();
+    /** Adds a disk's counters when its worker dies or the run ends. */
+    void addDiskStats(SimulatedDisk disk) {
+        pagesWritten += disk.pagesWritten();
+        pagesRead += disk.pagesRead();
     }
 
-    void refused(Problem.Kind kind) {
-        refusals.merge(kind, 1, Integer::sum);
+    void recordRejection(Problem.Kind kind) {
+        rejections.merge(kind, 1, Integer::sum);
     }
 
-    void failed(Problem.Kind kind) {
+    void recordFailure(Problem.Kind kind) {
         failures.merge(kind, 1, Integer::sum);
     }
 
-    /** An answer is whole; {@code repaired} says whether it outlived a stage. */
-    void finished(boolean repaired) {
+    /**
+     * Records a completed generation; {@code repaired} means that it survived the loss of a stage.
+     */
+    void recordFinished(boolean repaired) {
         finished++;
-        survived += repaired ? 1 : 0;
+        finishedAfterRepair += repaired ? 1 : 0;
     }
 
-    void repaired(long millis) {
-        keep(pauseMillis, millis);
+    void recordRepairPause(long millis) {
+        addSample(pauseMillis, millis);
     }
 
-    /** A route was drawn; {@code several} says whether a worker is several stages of it. */
-    void routed(boolean several) {
+    /**
+     * Records a selected route; {@code multiStage} means that one worker is several of its stages.
+     */
+    void recordRoute(boolean multiStage) {
         routes++;
-        routesOfSeveralStages += several ? 1 : 0;
+        multiStageRoutes += multiStage ? 1 : 0;
     }
 
-    void served(int more) {
-        tokens += more;
+    void recordTokens(int count) {
+        tokens += count;
     }
 
-    void refusedWorker() {
-        workersRefused++;
+    void recordRejectedWorker() {
+        workersRejected++;
     }
 
-    void trouble(String what) {
-        troubles.merge(what, 1, Integer::sum);
+    void recordFault(String kind) {
+        faults.merge(kind, 1, Integer::sum);
     }
 
-    private static <T> void keep(List<T> samples, T sample) {
-        if (samples.size() < SAMPLES_KEPT) {
+    private static <T> void addSample(List<T> samples, T sample) {
+        if (samples.size() < MAX_SAMPLES) {
             samples.add(sample);
         }
     }

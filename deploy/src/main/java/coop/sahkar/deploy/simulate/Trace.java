@@ -6,55 +6,56 @@ import java.util.List;
 import java.util.function.Consumer;
 
 /**
- * What happened, a line each: the last lines are kept for who reads a failure, and all of them are
- * summed up in one number, so that two runs can be compared.
+ * The simulation's event log. Keeps the last lines for failure reports, and hashes all lines so
+ * that two runs can be compared.
  */
 final class Trace {
-    private static final int LINES_KEPT = 400;
+    private static final int MAX_LINES = 400;
     private static final long FNV_PRIME = 0x100000001b3L;
 
     private final Deque<String> lines = new ArrayDeque<>();
-    private final EventScheduler agenda;
+    private final EventScheduler scheduler;
     private final long startMillis;
-    private final Consumer<String> reader;
-    private long said;
+    private final Consumer<String> listener;
+    private long poolEventCount;
     private long hash = 0xcbf29ce484222325L;
 
     /**
-     * @param reader hears every line at once
+     * Creates an empty trace.
+     *
+     * @param listener receives every line immediately
      */
-    Trace(EventScheduler agenda, Consumer<String> reader) {
-        this.agenda = agenda;
-        this.startMillis = agenda.nowMillis();
-        this.reader = reader;
+    Trace(EventScheduler scheduler, Consumer<String> listener) {
+        this.scheduler = scheduler;
+        this.startMillis = scheduler.nowMillis();
+        this.listener = listener;
     }
 
-    /** Something happened to the pool. */
-    void say(String who, String what) {
-        said++;
-        note(who, what);
+    /** Logs a pool event, which triggers the invariant checks in small pools. */
+    void log(String subject, String message) {
+        poolEventCount++;
+        logSession(subject, message);
     }
 
-    /** Something happened to an answer, which checks itself. */
-    void note(String who, String what) {
-        long millis = agenda.nowMillis() - startMillis;
-        String line = seconds(millis) + " " + who + " " + what;
+    /** Logs an event without triggering the invariant checks; generations check themselves. */
+    void logSession(String subject, String message) {
+        long millis = scheduler.nowMillis() - startMillis;
+        String line = formatSeconds(millis) + " " + subject + " " + message;
         for (int i = 0; i < line.length(); i++) {
             hash = (hash ^ line.charAt(i)) * FNV_PRIME;
         }
-        reader.accept(line);
+        listener.accept(line);
         lines.addLast(line);
-        if (lines.size() > LINES_KEPT) {
+        if (lines.size() > MAX_LINES) {
             lines.removeFirst();
         }
     }
 
-    /** How many lines there were about the pool. */
-    long said() {
-        return said;
+    long poolEventCount() {
+        return poolEventCount;
     }
 
-    /** Equal for equal runs. */
+    /** Equal for identical runs. */
     long hash() {
         return hash;
     }
@@ -63,11 +64,11 @@ final class Trace {
         return List.copyOf(lines);
     }
 
-    private static String seconds(long millis) {
-        String rest = Long.toString(1000 + millis % 1000).substring(1);
+    private static String formatSeconds(long millis) {
+        String fraction = Long.toString(1000 + millis % 1000).substring(1);
         return " ".repeat(Math.max(0, 6 - Long.toString(millis / 1000).length()))
                 + millis / 1000
                 + "."
-                + rest;
+                + fraction;
     }
 }

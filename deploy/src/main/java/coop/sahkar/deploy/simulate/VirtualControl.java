@@ -11,21 +11,21 @@ import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** A worker's streams to the coordinators: it says hello on them, reports, and opens them anew. */
+/** A simulated worker's control streams to the coordinators: handshake, reports and reconnects. */
 final class VirtualControl {
-    private static final long WELCOME_MILLIS = 10_000;
+    private static final long WELCOME_TIMEOUT_MILLIS = 10_000;
 
     private final VirtualWorker worker;
     private final World world;
-    private final SeededRandom chance;
+    private final SeededRandom random;
     private final List<ControlPath> paths = new ArrayList<>();
     private final SortedMap<String, Integer> failures = new TreeMap<>();
-    private long streams;
+    private long lastStreamId;
 
-    VirtualControl(VirtualWorker worker, World world, SeededRandom chance) {
+    VirtualControl(VirtualWorker worker, World world, SeededRandom random) {
         this.worker = worker;
         this.world = world;
-        this.chance = chance;
+        this.random = random;
     }
 
     void add(ControlPath path) {
@@ -36,74 +36,73 @@ final class VirtualControl {
         return Collections.unmodifiableList(paths);
     }
 
-    /** The way to one coordinator. */
-    ControlPath to(VirtualCoordinator coordinator) {
+    ControlPath pathTo(VirtualCoordinator coordinator) {
         return paths.stream().filter(p -> p.coordinator == coordinator).findFirst().orElseThrow();
     }
 
-    /** Whether messages pass to some coordinator, and back. */
-    boolean passes() {
-        return paths.stream().anyMatch(ControlPath::passes);
+    /** Whether at least one coordinator is reachable in both directions. */
+    boolean isConnected() {
+        return paths.stream().anyMatch(ControlPath::isConnected);
     }
 
-    /** Messages that wait on the fullest path. */
-    int held() {
-        return paths.stream().mapToInt(ControlPath::held).max().orElse(0);
+    /** The number of queued messages on the fullest path. */
+    int maxQueued() {
+        return paths.stream().mapToInt(ControlPath::queuedCount).max().orElse(0);
     }
 
-    /** The worker has started. */
+    /** Connects to all coordinators. */
     void start() {
         paths.forEach(this::connect);
     }
 
-    /** The worker has died; its streams are closed, or fall silent. */
-    void crash(boolean closing) {
+    /** Ends the streams of a dead worker; they are either closed or go silent. */
+    void crash(boolean closesConnections) {
         for (ControlPath path : paths) {
-            long broken = path.admitted;
-            if (closing) {
-                path.sendUp(() -> path.coordinator.closed(path, broken));
+            long brokenStream = path.admittedStream;
+            if (closesConnections) {
+                path.sendUp(() -> path.coordinator.onStreamClosed(path, brokenStream));
             }
             path.stream = 0;
             path.welcomed = false;
         }
     }
 
-    /** Says that the worker is about to leave; it reports on. */
-    void leaving() {
-        paths.forEach(this::leaving);
+    /** Announces that the worker is draining. Reports continue. */
+    void announceLeaving() {
+        paths.forEach(this::announceLeaving);
     }
 
-    private void leaving(ControlPath path) {
+    private void announceLeaving(ControlPath path) {
         long stream = path.stream;
-        path.sendUp(() -> path.coordinator.leaving(path, stream));
+        path.sendUp(() -> path.coordinator.onLeaving(path, stream));
     }
 
-    /** Whether any coordinator has let it in. */
-    boolean attached() {
+    /** Whether any coordinator has admitted the worker. */
+    boolean isAttached() {
         return paths.stream().anyMatch(path -> path.welcomed && path.stream != 0);
     }
 
-    /** Something has changed: it is reported at once. */
+    /** Reports a state change immediately. */
     void report() {
         paths.stream().filter(p -> p.welcomed && p.stream != 0).forEach(this::reportNow);
     }
 
     private void connect(ControlPath path) {
-        long stream = ++streams;
+        long stream = ++lastStreamId;
         path.stream = stream;
         path.welcomed = false;
-        WorkerRecord self = self();
-        path.sendUp(() -> path.coordinator.hello(path, stream, self));
-        worker.later(
-                WELCOME_MILLIS,
+        WorkerRecord self = workerRecord();
+        path.sendUp(() -> path.coordinator.onHello(path, stream, self));
+        worker.schedule(
+                WELCOME_TIMEOUT_MILLIS,
                 () -> {
                     if (path.stream == stream && !path.welcomed) {
-                        streamBroke(path, stream);
+                        onStreamBroken(path, stream);
                     }
                 });
     }
 
-    private WorkerRecord self() {
+    private WorkerRecord workerRecord() {
         Hardware hardware = worker.hardware;
         return new WorkerRecord(
                 worker.id,
@@ -116,25 +115,28 @@ final class VirtualControl {
                 world.nowMillis());
     }
 
-    void streamBroke(ControlPath path, long stream) {
-        lost(path, stream, ReconnectPolicy.DEFAULT.lost().millis(failed(path), chance.generator()));
+    void onStreamBroken(ControlPath path, long stream) {
+        reconnectAfter(
+                path,
+                stream,
+                ReconnectPolicy.DEFAULT.lost().millis(countFailure(path), random.generator()));
     }
 
-    /** A coordinator does not let it in. */
-    void refused(ControlPath path, long stream, Problem.Kind why) {
-        Backoff pace = ReconnectPolicy.DEFAULT.after(why);
-        lost(path, stream, pace.millis(failed(path), chance.generator()));
+    /** Backs off after a coordinator rejected the worker. */
+    void onRejected(ControlPath path, long stream, Problem.Kind kind) {
+        Backoff backoff = ReconnectPolicy.DEFAULT.after(kind);
+        reconnectAfter(path, stream, backoff.millis(countFailure(path), random.generator()));
     }
 
-    private int failed(ControlPath path) {
+    private int countFailure(ControlPath path) {
         return failures.merge(path.coordinator.id, 1, Integer::sum);
     }
 
-    private void lost(ControlPath path, long stream, long waitMillis) {
-        if (worker.up() && path.stream == stream) {
+    private void reconnectAfter(ControlPath path, long stream, long waitMillis) {
+        if (worker.isUp() && path.stream == stream) {
             path.stream = 0;
             path.welcomed = false;
-            worker.later(
+            worker.schedule(
                     waitMillis,
                     () -> {
                         if (path.stream == 0) {
@@ -144,12 +146,12 @@ final class VirtualControl {
         }
     }
 
-    void welcome(ControlPath path, long stream) {
-        if (worker.up() && path.stream == stream && !path.welcomed) {
+    void onWelcome(ControlPath path, long stream) {
+        if (worker.isUp() && path.stream == stream && !path.welcomed) {
             path.welcomed = true;
             failures.remove(path.coordinator.id);
-            if (worker.leaving()) {
-                leaving(path);
+            if (worker.isLeaving()) {
+                announceLeaving(path);
             }
             report(path, stream);
         }
@@ -158,7 +160,7 @@ final class VirtualControl {
     private void report(ControlPath path, long stream) {
         if (path.stream == stream && path.welcomed) {
             reportNow(path);
-            worker.later(world.policy().reportIntervalMillis(), () -> report(path, stream));
+            worker.schedule(world.policy().reportIntervalMillis(), () -> report(path, stream));
         }
     }
 
@@ -166,7 +168,8 @@ final class VirtualControl {
         long stream = path.stream;
         long generation = worker.desired().generation();
         var statuses = worker.shards().stream().map(VirtualShard::status).toList();
-        List<HeldShard> held = worker.onDisk();
-        path.sendUp(() -> path.coordinator.report(path, stream, generation, statuses, held));
+        List<HeldShard> heldShards = worker.onDisk();
+        path.sendUp(
+                () -> path.coordinator.onReport(path, stream, generation, statuses, heldShards));
     }
 }

@@ -35,23 +35,23 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * A coordinator: the production leases, placement and route desk over a replica of the log. A
- * restart leaves it the log and nothing else.
+ * A simulated coordinator: the production lease, placement and routing code over a log replica.
+ * Only the log survives a restart.
  */
 final class VirtualCoordinator {
-    private static final long SEND_MILLIS = 20;
+    private static final long SEND_DELAY_MILLIS = 20;
 
     final String id;
     private final World world;
     private final VirtualLog.Replica log;
-    private final VirtualUsagePoster books;
-    private final SeededRandom chance;
+    private final VirtualUsagePoster usagePoster;
+    private final SeededRandom random;
     private final SortedMap<String, ControlPath> attached = new TreeMap<>();
     private LeaseTable leases;
-    private Liveness attendance;
+    private Liveness liveness;
     private PlacementStrategy placement;
     private RecentLosses losses = new RecentLosses();
-    private RouteSelector desk;
+    private RouteSelector routeService;
     private RouteRepairer repairs;
     private boolean up;
     private boolean sendPending;
@@ -61,53 +61,53 @@ final class VirtualCoordinator {
             String id,
             World world,
             VirtualLog.Replica log,
-            VirtualUsagePoster books,
-            SeededRandom chance) {
+            VirtualUsagePoster usagePoster,
+            SeededRandom random) {
         this.id = id;
         this.world = world;
         this.log = log;
-        this.books = books;
-        this.chance = chance;
+        this.usagePoster = usagePoster;
+        this.random = random;
         this.leases = new LeaseTable(world.nowMillis());
-        this.attendance = new Liveness(log, leases, world::nowMillis);
-        this.placement = world.newPlanning();
-        this.desk = newDesk();
-        this.repairs = newRepairs();
+        this.liveness = new Liveness(log, leases, world::nowMillis);
+        this.placement = world.newPlacementStrategy();
+        this.routeService = newRouteService();
+        this.repairs = newRepairService();
     }
 
     void start() {
         up = true;
         boot++;
         leases = new LeaseTable(world.nowMillis());
-        attendance = new Liveness(log, leases, world::nowMillis);
-        placement = world.newPlanning();
+        liveness = new Liveness(log, leases, world::nowMillis);
+        placement = world.newPlacementStrategy();
         losses = new RecentLosses();
-        desk = newDesk();
-        repairs = newRepairs();
+        routeService = newRouteService();
+        repairs = newRepairService();
         log.start();
-        books.start();
-        log.onChange(this::sendSoon);
-        look(boot);
+        usagePoster.start();
+        log.onChange(this::scheduleAssignments);
+        tick(boot);
     }
 
-    private RouteSelector newDesk() {
+    private RouteSelector newRouteService() {
         PlacementStrategy decision = placement;
         return new PoolRouteSelector(
                 log,
-                attendance,
+                liveness,
                 new LatencyTable(),
                 losses,
                 model -> decision.shortfalls().getOrDefault(model, ""),
                 this::seal,
-                () -> new SessionId(chance.bits(), chance.bits()),
+                () -> new SessionId(random.nextLong(), random.nextLong()),
                 PoolClock.of(world::nowMillis));
     }
 
-    private RouteRepairer newRepairs() {
+    private RouteRepairer newRepairService() {
         PlacementStrategy decision = placement;
         return new PoolRouteRepairer(
                 log,
-                attendance,
+                liveness,
                 new LatencyTable(),
                 losses,
                 model -> decision.shortfalls().getOrDefault(model, ""),
@@ -117,36 +117,36 @@ final class VirtualCoordinator {
 
     private SealedTicket seal(Ticket ticket) {
         long workers = ticket.stages().stream().map(RouteStage::workerId).distinct().count();
-        world.tally().routed(workers < ticket.stages().size());
+        world.stats().recordRoute(workers < ticket.stages().size());
         return new SealedTicket(ticket, new byte[0], new byte[0], id);
     }
 
-    /** The process ends; its peers see their streams close. */
+    /** Kills the process; peers see their streams close. */
     void crash() {
-        world.trace().say(id, "dies");
+        world.trace().log(id, "dies");
         up = false;
         for (ControlPath path : List.copyOf(attached.values())) {
-            long broken = path.admitted;
-            path.admitted = 0;
-            path.sendDown(() -> path.worker.control().streamBroke(path, broken));
+            long brokenStream = path.admittedStream;
+            path.admittedStream = 0;
+            path.sendDown(() -> path.worker.control().onStreamBroken(path, brokenStream));
         }
         attached.clear();
-        world.answers().gatewayDied(this);
-        books.stop();
+        world.workload().onGatewayDied(this);
+        usagePoster.stop();
         log.stop();
     }
 
-    /** How often it was started. */
+    /** The number of starts so far. */
     int boot() {
         return boot;
     }
 
-    boolean up() {
+    boolean isUp() {
         return up;
     }
 
-    RouteSelector desk() {
-        return desk;
+    RouteSelector routeService() {
+        return routeService;
     }
 
     RouteRepairer repairs() {
@@ -157,70 +157,71 @@ final class VirtualCoordinator {
         return log;
     }
 
-    VirtualUsagePoster books() {
-        return books;
+    VirtualUsagePoster usagePoster() {
+        return usagePoster;
     }
 
-    Liveness attendance() {
-        return attendance;
+    Liveness liveness() {
+        return liveness;
     }
 
-    private void look(int atBoot) {
+    private void tick(int atBoot) {
         if (!up || boot != atBoot) {
             return;
         }
-        PlacementSnapshot sight =
+        PlacementSnapshot snapshot =
                 new PlacementSnapshot(
                         log.state(),
-                        attendance.now(),
-                        world.publishers().silent(),
-                        log.leads(),
+                        liveness.snapshot(),
+                        world.publishers().unreachable(),
+                        log.isLeader(),
                         world.nowMillis());
         long plans = placement.plansMade();
-        PlanTime begun = PlanTime.now();
-        List<Command> proposals = placement.decide(sight);
+        PlanTime startTime = PlanTime.now();
+        List<Command> proposals = placement.decide(snapshot);
         if (placement.plansMade() > plans) {
-            world.tally().planned(begun.spent(placement.plansMade()));
+            world.stats().recordPlan(startTime.elapsed(placement.plansMade()));
         }
         try {
-            proposals.forEach(command -> propose(sight, command));
+            proposals.forEach(command -> propose(snapshot, command));
         } catch (LogUnavailableException e) {
-            world.trace().say(id, "cannot have its plan adopted: " + e.getMessage());
+            world.trace().log(id, "cannot have its plan adopted: " + e.getMessage());
         }
-        world.agenda().after(world.scenario().lookMillis(), () -> look(atBoot));
+        world.scheduler().after(world.scenario().planIntervalMillis(), () -> tick(atBoot));
     }
 
-    private void propose(PlacementSnapshot sight, Command command) {
+    private void propose(PlacementSnapshot snapshot, Command command) {
         Optional<Refusal> refusal = log.propose(command);
         if (refusal.isPresent()) {
-            world.trace().say(id, "is refused: " + refusal.get().message());
+            world.trace().log(id, "is refused: " + refusal.get().message());
         } else if (command instanceof AdoptPlacement adopt) {
-            world.trace().say(id, "adopts placement " + adopt.placement().generation());
-            world.invariants().adopted(sight, adopt.placement());
+            world.trace().log(id, "adopts placement " + adopt.placement().generation());
+            world.invariants().checkPlacement(snapshot, adopt.placement());
         }
     }
 
-    /** A worker says hello on a new stream. */
-    void hello(ControlPath path, long stream, WorkerRecord worker) {
+    /** Handles a worker's handshake on a new stream. */
+    void onHello(ControlPath path, long stream, WorkerRecord worker) {
         if (!up) {
-            path.sendDown(() -> path.worker.control().streamBroke(path, stream));
+            path.sendDown(() -> path.worker.control().onStreamBroken(path, stream));
             return;
         }
         Optional<Problem.Kind> refusal = register(worker);
         if (refusal.isPresent()) {
-            path.sendDown(() -> path.worker.control().refused(path, stream, refusal.get()));
+            path.sendDown(() -> path.worker.control().onRejected(path, stream, refusal.get()));
             return;
         }
         path.admittedAtMillis = world.nowMillis();
-        path.admitted = stream;
-        path.assigned = null;
-        path.leaves = false;
-        path.lease = leases.attached(worker.id(), path.worker.severalStages, world.nowMillis());
+        path.admittedStream = stream;
+        path.lastAssignment = null;
+        path.draining = false;
+        path.lease =
+                leases.attached(worker.id(), path.worker.supportsMultipleStages, world.nowMillis());
         attached.put(worker.id(), path);
-        path.sendDown(() -> path.worker.control().welcome(path, stream));
+        path.sendDown(() -> path.worker.control().onWelcome(path, stream));
         assign(path);
-        sendSoon();
-        world.agenda().after(FirstAssignment.HELD_MILLIS, this::sendSoon);
+        scheduleAssignments();
+        world.scheduler().after(FirstAssignment.DELAY_MILLIS, this::scheduleAssignments);
     }
 
     private Optional<Problem.Kind> register(WorkerRecord worker) {
@@ -230,22 +231,22 @@ final class VirtualCoordinator {
                 return Optional.empty();
             }
             Optional<Refusal> refusal = log.propose(new RegisterWorker(worker));
-            refusal.ifPresent(_ -> world.tally().refusedWorker());
+            refusal.ifPresent(_ -> world.stats().recordRejectedWorker());
             return refusal.map(_ -> Problem.Kind.OVERLOADED);
         } catch (LogUnavailableException e) {
             return Optional.of(Problem.Kind.NOT_LEADER);
         }
     }
 
-    void report(
+    void onReport(
             ControlPath path,
             long stream,
             long generation,
             List<ShardStatus> shards,
             List<HeldShard> held) {
-        if (up && path.admitted == stream) {
+        if (up && path.admittedStream == stream) {
             boolean changed =
-                    leases.reported(
+                    leases.onReport(
                             path.worker.id,
                             path.lease,
                             generation,
@@ -253,53 +254,53 @@ final class VirtualCoordinator {
                             held,
                             world.nowMillis());
             if (changed) {
-                sendSoon();
+                scheduleAssignments();
             }
         }
     }
 
-    void leaving(ControlPath path, long stream) {
-        if (up && path.admitted == stream) {
-            leases.left(path.worker.id, path.lease);
-            path.leaves = true;
+    void onLeaving(ControlPath path, long stream) {
+        if (up && path.admittedStream == stream) {
+            leases.onLeaving(path.worker.id, path.lease);
+            path.draining = true;
         }
     }
 
-    void closed(ControlPath path, long stream) {
-        if (up && stream != 0 && path.admitted == stream) {
-            leases.ended(path.worker.id, path.lease, world.nowMillis());
-            path.admitted = 0;
+    void onStreamClosed(ControlPath path, long stream) {
+        if (up && stream != 0 && path.admittedStream == stream) {
+            leases.onStreamClosed(path.worker.id, path.lease, world.nowMillis());
+            path.admittedStream = 0;
             attached.remove(path.worker.id, path);
         }
     }
 
-    private void sendSoon() {
+    private void scheduleAssignments() {
         if (!sendPending) {
             sendPending = true;
-            world.agenda().after(SEND_MILLIS, this::sendAll);
+            world.scheduler().after(SEND_DELAY_MILLIS, this::sendAssignments);
         }
     }
 
-    private void sendAll() {
+    private void sendAssignments() {
         sendPending = false;
         if (up) {
             attached.values().forEach(this::assign);
         }
     }
 
-    /** Sends what a worker should hold unless it was told so already. */
+    /** Sends a worker its assignment, unless it already has the same one. */
     private void assign(ControlPath path) {
         PoolState state = log.state();
         long generation = state.placement().generation();
         List<AssignedShard> shards = state.placement().of(path.worker.id);
-        boolean told =
-                path.assigned instanceof DesiredState sent && sent.generation() == generation;
-        if (told && !path.leaves) {
+        boolean alreadySent =
+                path.lastAssignment instanceof DesiredState sent && sent.generation() == generation;
+        if (alreadySent && !path.draining) {
             return;
         }
-        boolean first = path.assigned == null;
-        long since = world.nowMillis() - path.admittedAtMillis;
-        if (first && FirstAssignment.waits(shards.isEmpty(), since)) {
+        boolean first = path.lastAssignment == null;
+        long attachedMillis = world.nowMillis() - path.admittedAtMillis;
+        if (first && FirstAssignment.shouldDelay(shards.isEmpty(), attachedMillis)) {
             return;
         }
         DesiredState desired =
@@ -307,19 +308,22 @@ final class VirtualCoordinator {
                         generation,
                         shards.stream()
                                 .filter(s -> state.models().containsKey(s.modelId()))
-                                .filter(s -> !path.leaves || placeable(s.modelId()))
+                                .filter(s -> !path.draining || isPlaceable(s.modelId()))
                                 .map(VirtualCoordinator::desired)
                                 .toList());
-        if (desired.equals(path.assigned)) {
+        if (desired.equals(path.lastAssignment)) {
             return;
         }
-        path.assigned = desired;
-        long stream = path.admitted;
-        path.sendDownLoosely(() -> path.worker.assign(path, stream, desired));
+        path.lastAssignment = desired;
+        long stream = path.admittedStream;
+        path.sendDownUnreliably(() -> path.worker.assign(path, stream, desired));
     }
 
-    /** Whether a model is whole without those that leave: only then do they wait for others. */
-    private boolean placeable(String modelId) {
+    /**
+     * Whether a model can be placed without the draining workers; only then do they wait for
+     * replacements.
+     */
+    private boolean isPlaceable(String modelId) {
         return !placement.shortfalls().containsKey(modelId);
     }
 

@@ -3,72 +3,73 @@ package coop.sahkar.deploy.simulate;
 import coop.sahkar.worker.agent.DesiredState;
 
 /**
- * How a worker leaves: what it serves it serves on as long as the pool wants that here, and it goes
- * with its last shard, or when its time is up. The rules are those of the worker's {@code
- * WorkerDrain}.
+ * The graceful shutdown of a simulated worker, following the rules of the real worker. It keeps
+ * serving each shard while the pool assigns it, and exits with its last shard or on timeout.
  */
 final class VirtualDrain {
-    /** It waits no longer for its sessions to go; as {@code --drain-timeout}. */
-    private static final long MOST_MILLIS = 60_000;
+    /** The longest wait for sessions to migrate, like {@code --drain-timeout}. */
+    private static final long DRAIN_TIMEOUT_MILLIS = 60_000;
 
-    /** Of that, what is kept for handing over what the pool has not let go of. */
-    private static final long HANDING_OVER_MILLIS = 10_000;
+    /**
+     * The end of the timeout is reserved for migrating sessions off shards that are still assigned.
+     */
+    private static final long MIGRATION_RESERVE_MILLIS = 10_000;
 
-    private static final long LOOK_MILLIS = 500;
+    private static final long TICK_MILLIS = 500;
 
     private final VirtualWorker worker;
     private final World world;
-    private boolean begun;
-    private boolean letGo;
-    private long beganMillis;
+    private boolean started;
+    private boolean shardsReleased;
+    private long startMillis;
 
     VirtualDrain(VirtualWorker worker, World world) {
         this.worker = worker;
         this.world = world;
     }
 
-    void begin() {
-        begun = true;
-        beganMillis = world.nowMillis();
+    void start() {
+        started = true;
+        startMillis = world.nowMillis();
     }
 
-    boolean begun() {
-        return begun;
+    boolean isStarted() {
+        return started;
     }
 
-    /** Looks at the time, again and again until the worker has gone. */
-    void look() {
-        if (!begun || !world.has(worker)) {
+    /** Checks the deadlines periodically until the worker has exited. */
+    void tick() {
+        if (!started || !world.has(worker)) {
             return;
         }
-        long millis = world.nowMillis() - beganMillis;
-        if (millis >= MOST_MILLIS) {
-            world.trace().say(worker.id, "waits for its sessions no longer");
-            gone();
+        long elapsedMillis = world.nowMillis() - startMillis;
+        if (elapsedMillis >= DRAIN_TIMEOUT_MILLIS) {
+            world.trace().log(worker.id, "waits for its sessions no longer");
+            finish();
             return;
         }
-        boolean patient = millis < MOST_MILLIS - HANDING_OVER_MILLIS;
-        if (!letGo && !(patient && worker.control().attached())) {
-            letGo = true;
-            worker.letGo();
+        boolean mayWait = elapsedMillis < DRAIN_TIMEOUT_MILLIS - MIGRATION_RESERVE_MILLIS;
+        if (!shardsReleased && !(mayWait && worker.control().isAttached())) {
+            shardsReleased = true;
+            worker.releaseAllShards();
         }
-        worker.later(LOOK_MILLIS, this::look);
+        worker.schedule(TICK_MILLIS, this::tick);
     }
 
-    /** One that leaves begins nothing any more. */
-    DesiredState served(DesiredState all) {
+    /** Keeps only the shards that already serve: a draining worker starts no new ones. */
+    DesiredState retainServing(DesiredState all) {
         return new DesiredState(
                 all.generation(),
                 all.shards().stream()
-                        .filter(wish -> {
-                            VirtualShard here = worker.shard(wish.key());
-                            return here != null && here.serving();
+                        .filter(desired -> {
+                            VirtualShard shard = worker.shard(desired.key());
+                            return shard != null && shard.isServing();
                         })
                         .toList());
     }
 
-    void gone() {
-        world.tally().left(world.nowMillis() - beganMillis, worker.shards().isEmpty());
+    void finish() {
+        world.stats().recordDrain(world.nowMillis() - startMillis, worker.shards().isEmpty());
         world.remove(worker);
     }
 }

@@ -5,21 +5,21 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What goes wrong: workers that come and go, die, stop, or slow down; networks that fall apart,
- * also in one direction; coordinators that restart or hear nobody. Each trouble passes by itself,
- * or when the world is healed.
+ * Injects faults: worker churn, crashes, pauses and slowdowns; network partitions, including
+ * one-way ones; coordinator restarts and isolation. Each fault ends on its own, or when the world
+ * is healed.
  */
 final class VirtualFaults {
-    /** Where models live on workers' disks, that must bring them back. */
+    /** Tests that the pool recovers models whose only copies are on workers' disks. */
     private static final double POWER_CUTS_PER_MINUTE = 0.3;
 
     private final World world;
-    private final SeededRandom chance;
-    private final List<ActiveFault> passing = new ArrayList<>();
-    private boolean over;
+    private final SeededRandom random;
+    private final List<ActiveFault> active = new ArrayList<>();
+    private boolean healed;
     private int partitions;
 
-    /** A trouble that can be undone once. */
+    /** A fault that is reverted at most once. */
     private static final class ActiveFault {
         private final Runnable undo;
         private boolean done;
@@ -28,7 +28,7 @@ final class VirtualFaults {
             this.undo = undo;
         }
 
-        void pass() {
+        void revert() {
             if (!done) {
                 done = true;
                 undo.run();
@@ -36,180 +36,189 @@ final class VirtualFaults {
         }
     }
 
-    VirtualFaults(World world, SeededRandom chance) {
+    VirtualFaults(World world, SeededRandom random) {
         this.world = world;
-        this.chance = chance;
+        this.random = random;
     }
 
     void start() {
         Scenario scenario = world.scenario();
-        next(scenario.troublesPerMinute() / 60, this::strike);
-        next(scenario.replacedPerHour() * scenario.workers() / 3600, this::replace);
-        next(scenario.publishersEnd() ? POWER_CUTS_PER_MINUTE / 60 : 0, this::cutPower);
+        scheduleRepeatedly(scenario.faultsPerMinute() / 60, this::injectFault);
+        scheduleRepeatedly(
+                scenario.replacedPerHour() * scenario.workers() / 3600, this::replaceWorker);
+        scheduleRepeatedly(
+                scenario.publishersExit() ? POWER_CUTS_PER_MINUTE / 60 : 0, this::cutPower);
     }
 
-    /** Undoes all that still lasts; nothing goes wrong any more. */
+    /** Reverts all active faults and stops injecting new ones. */
     void heal() {
-        over = true;
-        List.copyOf(passing).forEach(ActiveFault::pass);
-        passing.clear();
+        healed = true;
+        List.copyOf(active).forEach(ActiveFault::revert);
+        active.clear();
     }
 
-    private void next(double perSecond, Runnable what) {
+    private void scheduleRepeatedly(double perSecond, Runnable action) {
         if (perSecond > 0) {
-            world.agenda()
+            world.scheduler()
                     .after(
-                            chance.untilNext(perSecond),
+                            random.millisUntilNext(perSecond),
                             () -> {
-                                if (!over) {
-                                    what.run();
-                                    next(perSecond, what);
+                                if (!healed) {
+                                    action.run();
+                                    scheduleRepeatedly(perSecond, action);
                                 }
                             });
         }
     }
 
-    private void lasts(long millis, Runnable undo) {
-        ActiveFault trouble = new ActiveFault(undo);
-        passing.add(trouble);
-        world.agenda()
+    private void revertAfter(long millis, Runnable undo) {
+        ActiveFault fault = new ActiveFault(undo);
+        active.add(fault);
+        world.scheduler()
                 .after(
                         millis,
                         () -> {
-                            passing.remove(trouble);
-                            trouble.pass();
+                            active.remove(fault);
+                            fault.revert();
                         });
     }
 
-    private void replace() {
-        VirtualWorker worker = world.anyWorker(chance);
-        boolean leaves = chance.happens(0.5);
-        if (worker != null && leaves && worker.up() && !worker.asleep() && !worker.leaving()) {
-            world.disturbed(worker);
-            leave(worker);
+    private void replaceWorker() {
+        VirtualWorker worker = world.anyWorker(random);
+        boolean graceful = random.happens(0.5);
+        if (worker != null
+                && graceful
+                && worker.isUp()
+                && !worker.isPaused()
+                && !worker.isLeaving()) {
+            world.resetGapTimers(worker);
+            drainAndReplace(worker);
             return;
         }
         if (worker != null) {
-            tell(worker.id, "dies for good");
-            world.disturbed(worker);
-            worker.crash(chance.happens(0.5));
+            recordFault(worker.id, "dies for good");
+            world.resetGapTimers(worker);
+            worker.crash(random.happens(0.5));
             world.remove(worker);
         }
-        world.agenda().after(chance.between(1, 5000), () -> world.join(0));
+        world.scheduler().after(random.between(1, 5000), () -> world.join(0));
     }
 
-    /** Goes in order; another comes in its stead. */
-    private void leave(VirtualWorker worker) {
-        if (worker.leaving()) {
+    /** Shuts a worker down gracefully and adds a replacement. */
+    private void drainAndReplace(VirtualWorker worker) {
+        if (worker.isLeaving()) {
             return;
         }
-        tell(worker.id, "leaves for good");
+        recordFault(worker.id, "leaves for good");
         worker.leave();
-        world.agenda().after(chance.between(1, 5000), () -> world.join(0));
+        world.scheduler().after(random.between(1, 5000), () -> world.join(0));
     }
 
-    private void strike() {
-        VirtualGeneration answer = world.answers().any(chance);
-        boolean aims = answer != null && chance.happens(world.scenario().aimedTroubles());
-        VirtualGeneration aim = aims ? answer : null;
-        int kind = chance.below(aim == null ? 10 : 9);
-        if (aim == null && kind >= 8) {
-            coordinator(kind == 8);
+    private void injectFault() {
+        VirtualGeneration generation = world.workload().pickRunning(random);
+        boolean targeted =
+                generation != null && random.happens(world.scenario().targetedFaultFraction());
+        VirtualGeneration target = targeted ? generation : null;
+        int kind = random.below(target == null ? 10 : 9);
+        if (target == null && kind >= 8) {
+            injectCoordinatorFault(kind == 8);
             return;
         }
-        VirtualWorker worker = aim == null ? world.anyWorker(chance) : workerOf(aim);
-        if (worker == null || !worker.up() || worker.asleep()) {
+        VirtualWorker worker = target == null ? world.anyWorker(random) : workerOf(target);
+        if (worker == null || !worker.isUp() || worker.isPaused()) {
             return;
         }
-        world.disturbed(worker);
+        world.resetGapTimers(worker);
         switch (kind) {
             case 0, 1 -> crash(worker, kind == 0);
             case 2 -> stall(worker);
-            case 3 -> oneWay(worker);
+            case 3 -> cutControlPath(worker);
             case 4 -> partition();
-            case 5 -> disk(worker);
-            case 6 -> slowProcessor(worker);
-            case 7 -> leave(worker);
-            default -> link(answer);
+            case 5 -> injectDiskFault(worker);
+            case 6 -> slowCpu(worker);
+            case 7 -> drainAndReplace(worker);
+            default -> breakLink(generation);
         }
     }
 
-    /** Nobody is left; machines come back one after the other. */
+    /** Crashes every machine; they restart one by one. */
     private void cutPower() {
-        tell("world", "loses power");
-        world.disturbedAll();
-        world.coordinators().stream().filter(VirtualCoordinator::up).forEach(this::restart);
+        recordFault("world", "loses power");
+        world.resetAllGapTimers();
+        world.coordinators().stream().filter(VirtualCoordinator::isUp).forEach(this::restart);
         List.copyOf(world.workers()).stream()
-                .filter(VirtualWorker::up)
+                .filter(VirtualWorker::isUp)
                 .forEach(worker -> crash(worker, false));
     }
 
-    private @Nullable VirtualWorker workerOf(VirtualGeneration answer) {
-        List<String> route = answer.workers();
-        return route.isEmpty() ? null : world.worker(chance.pick(route));
+    private @Nullable VirtualWorker workerOf(VirtualGeneration generation) {
+        List<String> route = generation.workers();
+        return route.isEmpty() ? null : world.worker(random.pick(route));
     }
 
-    /** The link between two neighbours of some answer's route is cut one way, or breaks. */
-    private void link(@Nullable VirtualGeneration answer) {
-        List<String> route = answer == null ? List.of() : answer.workers();
+    /**
+     * Resets the link between two adjacent stages of a running generation, or cuts one direction.
+     */
+    private void breakLink(@Nullable VirtualGeneration generation) {
+        List<String> route = generation == null ? List.of() : generation.workers();
         if (route.size() < 2) {
             return;
         }
-        int at = chance.below(route.size());
-        VirtualWorker one = world.worker(route.get(at));
-        VirtualWorker other = world.worker(route.get((at + 1) % route.size()));
-        if (one == null || other == null || one == other) {
+        int index = random.below(route.size());
+        VirtualWorker first = world.worker(route.get(index));
+        VirtualWorker second = world.worker(route.get((index + 1) % route.size()));
+        if (first == null || second == null || first == second) {
             return;
         }
-        if (chance.happens(0.3)) {
-            tell(one.id, "loses its link to " + other.id);
-            world.ring().reset(one, other);
+        if (random.happens(0.3)) {
+            recordFault(first.id, "loses its link to " + second.id);
+            world.ring().reset(first, second);
             return;
         }
-        VirtualWorker from = chance.happens(0.7) ? one : other;
-        VirtualWorker to = from == one ? other : one;
-        tell(from.id, "is not heard by " + to.id);
+        VirtualWorker from = random.happens(0.7) ? first : second;
+        VirtualWorker to = from == first ? second : first;
+        recordFault(from.id, "is not heard by " + to.id);
         world.ring().cutOneWay(from, to);
-        lasts(chance.spread(200, 60_000), () -> world.ring().healOneWay(from, to));
+        revertAfter(random.logUniform(200, 60_000), () -> world.ring().healOneWay(from, to));
     }
 
-    private void slowProcessor(VirtualWorker worker) {
-        tell(worker.id, "computes slowly");
-        worker.slowness((double) chance.spread(3, 100));
-        lasts(chance.spread(2000, 60_000), () -> worker.slowness(1));
+    private void slowCpu(VirtualWorker worker) {
+        recordFault(worker.id, "computes slowly");
+        worker.slowness((double) random.logUniform(3, 100));
+        revertAfter(random.logUniform(2000, 60_000), () -> worker.slowness(1));
     }
 
-    private void crash(VirtualWorker worker, boolean closing) {
-        tell(worker.id, closing ? "is killed" : "loses power");
-        worker.crash(closing);
-        lasts(
-                chance.spread(200, 60_000),
+    private void crash(VirtualWorker worker, boolean closesConnections) {
+        recordFault(worker.id, closesConnections ? "is killed" : "loses power");
+        worker.crash(closesConnections);
+        revertAfter(
+                random.logUniform(200, 60_000),
                 () -> {
                     if (world.has(worker)) {
-                        world.trace().say(worker.id, "is started again");
+                        world.trace().log(worker.id, "is started again");
                         worker.start();
                     }
                 });
     }
 
     private void stall(VirtualWorker worker) {
-        tell(worker.id, "is stopped");
-        worker.sleep();
-        lasts(
-                chance.spread(100, 60_000),
+        recordFault(worker.id, "is stopped");
+        worker.pause();
+        revertAfter(
+                random.logUniform(100, 60_000),
                 () -> {
-                    if (world.has(worker) && worker.asleep()) {
-                        world.trace().say(worker.id, "is woken");
-                        worker.wake();
+                    if (world.has(worker) && worker.isPaused()) {
+                        world.trace().log(worker.id, "is woken");
+                        worker.resume();
                     }
                 });
     }
 
-    private void oneWay(VirtualWorker worker) {
-        boolean up = chance.happens(0.5);
-        ControlPath path = chance.pick(worker.paths());
-        tell(worker.id, (up ? "is not heard by " : "does not hear ") + path.coordinator.id);
-        change(
+    private void cutControlPath(VirtualWorker worker) {
+        boolean up = random.happens(0.5);
+        ControlPath path = random.pick(worker.paths());
+        recordFault(worker.id, (up ? "is not heard by " : "does not hear ") + path.coordinator.id);
+        changeConnectivity(
                 worker,
                 () -> {
                     if (up) {
@@ -218,10 +227,10 @@ final class VirtualFaults {
                         path.cutDown();
                     }
                 });
-        lasts(
-                chance.spread(200, 60_000),
+        revertAfter(
+                random.logUniform(200, 60_000),
                 () ->
-                        change(
+                        changeConnectivity(
                                 worker,
                                 () -> {
                                     if (up) {
@@ -233,15 +242,15 @@ final class VirtualFaults {
     }
 
     private void partition() {
-        List<VirtualWorker> apart =
-                world.workers().stream().filter(_ -> chance.happens(0.3)).toList();
-        tell("network", "cuts off " + apart.size() + " workers");
+        List<VirtualWorker> isolated =
+                world.workers().stream().filter(_ -> random.happens(0.3)).toList();
+        recordFault("network", "cuts off " + isolated.size() + " workers");
         long bit = 1L << (partitions++ % Long.SIZE);
-        apart.forEach(worker -> worker.apart(worker.apart() | bit));
-        world.ring().parted();
-        for (VirtualWorker worker : apart) {
-            world.disturbed(worker);
-            change(
+        isolated.forEach(worker -> worker.partitionMask(worker.partitionMask() | bit));
+        world.ring().onPartitionsChanged();
+        for (VirtualWorker worker : isolated) {
+            world.resetGapTimers(worker);
+            changeConnectivity(
                     worker,
                     () ->
                             worker.paths()
@@ -250,17 +259,17 @@ final class VirtualFaults {
                                         path.cutDown();
                                     }));
         }
-        lasts(
-                chance.spread(200, 60_000),
+        revertAfter(
+                random.logUniform(200, 60_000),
                 () -> {
-                    apart.forEach(worker -> rejoins(worker, bit));
-                    world.ring().parted();
+                    isolated.forEach(worker -> rejoin(worker, bit));
+                    world.ring().onPartitionsChanged();
                 });
     }
 
-    private static void rejoins(VirtualWorker worker, long bit) {
-        worker.apart(worker.apart() & ~bit);
-        change(
+    private static void rejoin(VirtualWorker worker, long bit) {
+        worker.partitionMask(worker.partitionMask() & ~bit);
+        changeConnectivity(
                 worker,
                 () ->
                         worker.paths()
@@ -270,62 +279,62 @@ final class VirtualFaults {
                                 }));
     }
 
-    private static void change(VirtualWorker worker, Runnable what) {
-        boolean took = worker.takesPart();
-        what.run();
-        worker.recount(took);
+    private static void changeConnectivity(VirtualWorker worker, Runnable action) {
+        boolean wasAvailable = worker.isAvailable();
+        action.run();
+        worker.updateCoverage(wasAvailable);
     }
 
-    private void disk(VirtualWorker worker) {
-        if (chance.happens(0.7)) {
-            slow(worker);
+    private void injectDiskFault(VirtualWorker worker) {
+        if (random.happens(0.7)) {
+            slowDisk(worker);
             return;
         }
-        tell(worker.id, "has a full disk");
-        worker.fullDisk(true);
-        lasts(chance.spread(1000, 60_000), () -> worker.fullDisk(false));
+        recordFault(worker.id, "has a full disk");
+        worker.setDiskFull(true);
+        revertAfter(random.logUniform(1000, 60_000), () -> worker.setDiskFull(false));
     }
 
-    private void slow(VirtualWorker worker) {
-        tell(worker.id, "has a slow disk");
-        worker.slowDisk(true);
-        lasts(chance.spread(5000, 120_000), () -> worker.slowDisk(false));
+    private void slowDisk(VirtualWorker worker) {
+        recordFault(worker.id, "has a slow disk");
+        worker.setSlowDisk(true);
+        revertAfter(random.logUniform(5000, 120_000), () -> worker.setSlowDisk(false));
     }
 
-    private void coordinator(boolean restarts) {
-        VirtualCoordinator coordinator = world.anyCoordinator(chance);
+    private void injectCoordinatorFault(boolean restarts) {
+        VirtualCoordinator coordinator = world.anyCoordinator(random);
         if (coordinator == null) {
             return;
         }
-        world.disturbedAll();
+        world.resetAllGapTimers();
         if (restarts) {
             restart(coordinator);
         } else {
-            tell(coordinator.id, "hears no other coordinator");
-            coordinator.log().cutOff(true);
-            lasts(
-                    chance.spread(200, 30_000),
+            recordFault(coordinator.id, "hears no other coordinator");
+            coordinator.log().setIsolated(true);
+            revertAfter(
+                    random.logUniform(200, 30_000),
                     () -> {
-                        world.disturbedAll();
-                        coordinator.log().cutOff(false);
+                        world.resetAllGapTimers();
+                        coordinator.log().setIsolated(false);
                     });
         }
     }
 
     private void restart(VirtualCoordinator coordinator) {
-        tell(coordinator.id, "is restarted");
+        recordFault(coordinator.id, "is restarted");
         coordinator.crash();
-        lasts(
-                chance.spread(100, 20_000),
+        revertAfter(
+                random.logUniform(100, 20_000),
                 () -> {
-                    world.disturbedAll();
+                    world.resetAllGapTimers();
                     coordinator.start();
                 });
     }
 
-    private void tell(String who, String what) {
-        world.trace().say(who, what);
-        String[] words = what.split(" ", 3);
-        world.tally().trouble(words.length > 1 ? words[0] + " " + words[1] : what);
+    private void recordFault(String subject, String event) {
+        world.trace().log(subject, event);
+        String[] words = event.split(" ", 3);
+        world.stats().recordFault(words.length > 1 ? words[0] + " " + words[1] : event);
     }
 }

@@ -28,400 +28,410 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One question and its answer, as the gateway that was asked sees it: the production rules of when
- * to look for another head, in virtual time. Whatever happens, each token must be the one that the
- * whole model gives, and come once.
+ * One generation as its gateway sees it, running the production failover rules in virtual time.
+ * Under any fault, each token must match the unsplit model's output and arrive exactly once.
  */
 final class VirtualGeneration {
-    private static final long LOOK_MILLIS = 100;
-    private static final long LEAVING_LOOK_MILLIS = 500;
-    private static final int ASKERS = 20;
+    private static final long TICK_MILLIS = 100;
+    private static final long MIGRATION_RETRY_MILLIS = 500;
+    private static final int ACCOUNTS = 20;
 
     private final World world;
     private final VirtualCoordinator gateway;
-    private final VirtualRequest question;
-    private final GatewayTimeouts patience = GatewayTimeouts.DEFAULT;
-    private final ResumePlan plan = new ResumePlan(patience);
-    private final HeadMonitor watching = new HeadMonitor();
+    private final VirtualRequest request;
+    private final GatewayTimeouts timeouts = GatewayTimeouts.DEFAULT;
+    private final ResumePlan plan = new ResumePlan(timeouts);
+    private final HeadMonitor headMonitor = new HeadMonitor();
     private final SessionId id;
     private final UsageMeter meter;
-    private long promptsCounted;
-    private long tokensCounted;
+    private long meteredPromptTokens;
+    private long meteredOutputTokens;
     private @Nullable VirtualHeadCall head;
-    private @Nullable VirtualHeadCall before;
-    private boolean headLeaves;
-    private long soughtMillis;
-    private boolean over;
-    private boolean disturbed;
-    private boolean survived;
-    private long heardMillis;
-    private long tokenMillis;
+    private @Nullable VirtualHeadCall previousHead;
+    private boolean headDraining;
+    private long lastMigrationAttemptMillis;
+    private boolean done;
+    private boolean repairPending;
+    private boolean wasRepaired;
+    private long lastEventMillis;
+    private long lastTokenMillis;
 
     VirtualGeneration(
-            World world, VirtualCoordinator gateway, VirtualRequest question, SealedTicket first) {
+            World world, VirtualCoordinator gateway, VirtualRequest request, SealedTicket first) {
         this.world = world;
         this.gateway = gateway;
-        this.question = question;
+        this.request = request;
         this.id = first.ticket().session();
         this.meter =
                 new UsageMeter(
-                        "asker" + question.seed() % ASKERS, question.prompt().length, this::used);
-        this.tokenMillis = world.nowMillis();
+                        "asker" + request.seed() % ACCOUNTS,
+                        request.prompt().length,
+                        this::onUsage);
+        this.lastTokenMillis = world.nowMillis();
     }
 
-    private void used(UsageEvent use) {
-        promptsCounted += use.promptTokens();
-        tokensCounted += use.answerTokens();
-        gateway.books().record(use);
+    private void onUsage(UsageEvent use) {
+        meteredPromptTokens += use.promptTokens();
+        meteredOutputTokens += use.completionTokens();
+        gateway.usagePoster().record(use);
     }
 
     VirtualCoordinator gateway() {
         return gateway;
     }
 
-    VirtualRequest question() {
-        return question;
+    VirtualRequest request() {
+        return request;
     }
 
     SessionId id() {
         return id;
     }
 
-    /** Begins. */
-    void begin(SealedTicket first) {
-        dial(first);
-        look();
+    void start(SealedTicket first) {
+        connect(first);
+        tick();
     }
 
-    private void dial(SealedTicket sealed) {
-        release();
-        headLeaves = false;
+    private void connect(SealedTicket sealed) {
+        releaseRoute();
+        headDraining = false;
         Ticket ticket = sealed.ticket();
-        boolean again = plan.ticket() != null;
-        disturbed |= again;
-        survived |= again;
-        plan.drawn(ticket);
-        meter.route(ticket, true);
-        trace((again ? "has another head: " : "begins along ") + route(ticket));
-        heardMillis = world.nowMillis();
-        watching.begun(heardMillis);
+        boolean resuming = plan.ticket() != null;
+        repairPending |= resuming;
+        wasRepaired |= resuming;
+        plan.onRoute(ticket);
+        meter.setRoute(ticket, true);
+        trace((resuming ? "has another head: " : "begins along ") + formatRoute(ticket));
+        lastEventMillis = world.nowMillis();
+        headMonitor.onNewHead(lastEventMillis);
         VirtualWorker worker = world.worker(ticket.head().workerId());
         if (worker == null) {
             head = null;
-            letGo();
-            failed(Problems.lost("Worker " + ticket.head().workerId() + " is not found."), "");
+            cancelPreviousHead();
+            onFailure(
+                    Problems.workerLost("Worker " + ticket.head().workerId() + " is not found."),
+                    "");
             return;
         }
-        VirtualHeadCall line = new VirtualHeadCall(this, worker, sealed, world);
-        head = line;
+        VirtualHeadCall call = new VirtualHeadCall(this, worker, sealed, world);
+        head = call;
         int[] committed = plan.committed().stream().mapToInt(Integer::intValue).toArray();
-        line.run(
+        call.run(
                 new GenerationStart(
                         sealed,
-                        sampling(question.seed()),
-                        question.prompt(),
+                        sampling(request.seed()),
+                        request.prompt(),
                         committed,
-                        question.mostTokens(),
+                        request.maxTokens(),
                         new TextAssembler(new LetterVocabulary(), List.of(), plan.deliveredBytes()),
-                        line,
-                        plan.turn(),
-                        VirtualWorkload.REST_MILLIS));
+                        call,
+                        plan.firstEpoch(),
+                        VirtualWorkload.PREFIX_CACHE_MILLIS));
     }
 
     private static Sampling sampling(long seed) {
         return new Sampling(1, 0, 1, 0, 1, 1, 0, 0, -1, new TreeMap<>(), seed);
     }
 
-    /** A head says that it has committed tokens: they must be the right ones. */
-    void committedAtHead(String workerId, int position, int[] tokens) {
-        int first = position - question.prompt().length;
+    /** Checks the tokens that a head has committed against the expected output. */
+    void checkCommitted(String workerId, int position, int[] tokens) {
+        int first = position - request.prompt().length;
         for (int i = 0; i < tokens.length; i++) {
-            int at = first + i;
-            boolean right =
-                    at >= 0
-                            && at < question.expected().size()
-                            && question.expected().get(at) == tokens[i];
-            if (!right) {
-                world.broken(
+            int index = first + i;
+            boolean correct =
+                    index >= 0
+                            && index < request.expected().size()
+                            && request.expected().get(index) == tokens[i];
+            if (!correct) {
+                world.reportViolation(
                         "worker %s commits token %d of session %s as %d, where the model gives %s"
                                 .formatted(
                                         workerId,
-                                        at,
+                                        index,
                                         id,
                                         tokens[i],
-                                        at >= 0 && at < question.expected().size()
-                                                ? question.expected().get(at)
+                                        index >= 0 && index < request.expected().size()
+                                                ? request.expected().get(index)
                                                 : "none"));
             }
         }
     }
 
-    void received(VirtualHeadCall line, GenerationEvent event) {
-        if (head != line || over) {
+    void onEvent(VirtualHeadCall call, GenerationEvent event) {
+        if (head != call || done) {
             return;
         }
         long now = world.nowMillis();
-        watching.heard(now - heardMillis, now);
-        heardMillis = now;
+        headMonitor.onEvent(now - lastEventMillis, now);
+        lastEventMillis = now;
         if (!event.hasStarted()) {
-            letGo();
+            cancelPreviousHead();
         }
         if (event.hasFailed()) {
             head = null;
-            headFailed(line, event);
+            onHeadFailed(call, event);
         } else if (event.hasFinished()) {
             head = null;
-            finished(event);
+            onFinished(event);
         } else {
-            take(line, event);
+            applyEvent(call, event);
         }
     }
 
-    private void take(VirtualHeadCall line, GenerationEvent event) {
+    private void applyEvent(VirtualHeadCall call, GenerationEvent event) {
         if (event.hasRerouted()) {
-            disturbed = true;
-            survived = true;
+            repairPending = true;
+            wasRepaired = true;
         }
-        if (plan.take(event) instanceof ResumePlan.EventAction.Violation(String sentence)) {
-            world.broken("session %s: worker %s %s".formatted(id, line.workerId(), sentence));
+        if (plan.onEvent(event) instanceof ResumePlan.EventAction.Violation(String message)) {
+            world.reportViolation(
+                    "session %s: worker %s %s".formatted(id, call.workerId(), message));
         }
-        Ticket along = plan.ticket();
-        if (event.hasRerouted() && along != null) {
-            meter.route(along, true);
+        Ticket ticket = plan.ticket();
+        if (event.hasRerouted() && ticket != null) {
+            meter.setRoute(ticket, true);
         }
         if (event.hasLeaving()) {
-            headLeaves = true;
-            moveOn(line);
+            headDraining = true;
+            migrateHead(call);
         }
         if (event.hasDelta() && event.getDelta().getTokensCount() > 0) {
-            meter.tokens(event.getDelta().getTokensCount(), world.nowMillis());
-            world.tally().served(event.getDelta().getTokensCount());
-            if (disturbed) {
-                disturbed = false;
-                world.tally().repaired(world.nowMillis() - tokenMillis);
+            meter.onTokens(event.getDelta().getTokensCount(), world.nowMillis());
+            world.stats().recordTokens(event.getDelta().getTokensCount());
+            if (repairPending) {
+                repairPending = false;
+                world.stats().recordRepairPause(world.nowMillis() - lastTokenMillis);
             }
-            tokenMillis = world.nowMillis();
+            lastTokenMillis = world.nowMillis();
         }
     }
 
-    private void finished(GenerationEvent event) {
-        if (!plan.committed().equals(question.expected())
+    private void onFinished(GenerationEvent event) {
+        if (!plan.committed().equals(request.expected())
                 || plan.finish(event.getFinished()).getCompletionTokens()
-                        != question.expected().size()) {
-            world.broken(
+                        != request.expected().size()) {
+            world.reportViolation(
                     "session %s ends with %d tokens where the model gives %d"
-                            .formatted(id, plan.committed().size(), question.expected().size()));
+                            .formatted(id, plan.committed().size(), request.expected().size()));
         }
-        meter.answered(world.nowMillis());
-        world.tally().finished(survived);
+        meter.onPromptProcessed(world.nowMillis());
+        world.stats().recordFinished(wasRepaired);
         trace("is finished");
         Ticket route = plan.ticket();
         end();
         if (route != null) {
-            world.answers().finished(this, route);
+            world.workload().onFinished(this, route);
         }
     }
 
-    private void headFailed(VirtualHeadCall line, GenerationEvent event) {
+    private void onHeadFailed(VirtualHeadCall call, GenerationEvent event) {
         String blamed = event.getFailed().getWorkerId();
-        String worker = blamed.isEmpty() ? line.workerId() : blamed;
-        Problem problem = Problems.ofHead(Wire.fromWire(event.getFailed().getProblem()), worker);
+        String worker = blamed.isEmpty() ? call.workerId() : blamed;
+        Problem problem = Problems.fromHead(Wire.fromWire(event.getFailed().getProblem()), worker);
         if (event.getFailed().getNoSpare()) {
-            follow(plan.withoutSpare(problem, worker, world.nowMillis()));
+            retryOrGiveUp(plan.onHeadFoundNoRoute(problem, worker, world.nowMillis()));
         } else {
-            failed(problem, worker);
+            onFailure(problem, worker);
         }
     }
 
-    /** Another head takes over from one that is about to leave, where there is any. */
-    private void moveOn(VirtualHeadCall line) {
-        soughtMillis = world.nowMillis();
+    /** Moves the session from a draining head to another head, if one is available. */
+    private void migrateHead(VirtualHeadCall call) {
+        lastMigrationAttemptMillis = world.nowMillis();
         Ticket current = plan.ticket();
         if (current == null) {
             return;
         }
-        Set<String> avoid = new TreeSet<>(plan.avoid(world.nowMillis()));
-        avoid.add(line.workerId());
-        RepairQuery away =
-                new RepairQuery(current, avoid, plan.nextEpoch(), RepairQuery.HeadPolicy.MAY_GO);
-        if (gateway.repairs().repair(away) instanceof RouteResult.Found(var route)) {
-            letGo();
-            before = line;
-            dial(route.ticket());
+        Set<String> avoid = new TreeSet<>(plan.workersToAvoid(world.nowMillis()));
+        avoid.add(call.workerId());
+        RepairQuery repairRequest =
+                new RepairQuery(
+                        current, avoid, plan.nextEpoch(), RepairQuery.HeadPolicy.MAY_REPLACE);
+        if (gateway.repairs().repair(repairRequest) instanceof RouteResult.Found(var route)) {
+            cancelPreviousHead();
+            previousHead = call;
+            connect(route.ticket());
         }
     }
 
-    /** The head that was to leave may hang up: another has taken over, or nobody will. */
-    private void letGo() {
-        VirtualHeadCall line = before;
-        before = null;
-        if (line != null) {
-            line.hangUp();
+    /** Cancels the call to the draining head, once another head has taken over or none will. */
+    private void cancelPreviousHead() {
+        VirtualHeadCall call = previousHead;
+        previousHead = null;
+        if (call != null) {
+            call.cancel();
         }
     }
 
-    /** The connection to the head was closed. */
-    void lineBroke(VirtualHeadCall line) {
-        if (head == line && !over) {
+    void onCallBroken(VirtualHeadCall call) {
+        if (head == call && !done) {
             head = null;
-            letGo();
-            failed(Problems.lost("Worker " + line.workerId() + " was lost."), line.workerId());
+            cancelPreviousHead();
+            onFailure(
+                    Problems.workerLost("Worker " + call.workerId() + " was lost."),
+                    call.workerId());
         }
     }
 
-    private void failed(Problem problem, String worker) {
-        follow(plan.failed(problem, worker, world.nowMillis()));
+    private void onFailure(Problem problem, String worker) {
+        retryOrGiveUp(plan.onFailure(problem, worker, world.nowMillis()));
     }
 
-    private void follow(ResumePlan.Decision next) {
+    private void retryOrGiveUp(ResumePlan.Decision next) {
         switch (next) {
             case ResumePlan.Decision.Retry(int pause) ->
-                    world.agenda().after(Math.max(1, pause), this::draw);
+                    world.scheduler().after(Math.max(1, pause), this::requestRoute);
             case ResumePlan.Decision.GiveUp(Problem problem) -> giveUp(problem);
         }
     }
 
-    private void draw() {
+    private void requestRoute() {
         Ticket current = plan.ticket();
-        if (over || current == null) {
+        if (done || current == null) {
             return;
         }
-        Set<String> avoid = plan.avoid(world.nowMillis());
-        RepairQuery.HeadPolicy former =
-                plan.headWithoutSpare()
-                        ? RepairQuery.HeadPolicy.SHOULD_GO
-                        : RepairQuery.HeadPolicy.MAY_GO;
-        RepairQuery wish = new RepairQuery(current, avoid, plan.nextEpoch(), former);
-        switch (gateway.repairs().repair(wish)) {
-            case RouteResult.Found(var route) -> dial(route.ticket());
+        Set<String> avoid = plan.workersToAvoid(world.nowMillis());
+        RepairQuery.HeadPolicy headPolicy =
+                plan.headFoundNoRoute()
+                        ? RepairQuery.HeadPolicy.PREFER_REPLACE
+                        : RepairQuery.HeadPolicy.MAY_REPLACE;
+        RepairQuery repairRequest = new RepairQuery(current, avoid, plan.nextEpoch(), headPolicy);
+        switch (gateway.repairs().repair(repairRequest)) {
+            case RouteResult.Found(var route) -> connect(route.ticket());
             case RouteResult.NoRoute(Problem problem, RouteOutlook prospect) ->
-                    follow(
-                            plan.noRoute(
+                    retryOrGiveUp(
+                            plan.onNoRoute(
                                     problem, prospect == RouteOutlook.HEALING, world.nowMillis()));
         }
     }
 
-    /** The regular look at the clock: nothing may hang. */
-    private void look() {
-        if (over) {
+    /** Periodic check of the timeouts, so that no generation hangs. */
+    private void tick() {
+        if (done) {
             return;
         }
-        if (head != null && headLeaves && soughtMillis + LEAVING_LOOK_MILLIS <= world.nowMillis()) {
-            moveOn(head);
+        if (head != null
+                && headDraining
+                && lastMigrationAttemptMillis + MIGRATION_RETRY_MILLIS <= world.nowMillis()) {
+            migrateHead(head);
         }
         if (head != null) {
-            lookAtHead(head, world.nowMillis());
+            checkHead(head, world.nowMillis());
         }
-        meter.settleIfDue(world.nowMillis());
-        world.agenda().after(LOOK_MILLIS, this::look);
+        meter.flushIfDue(world.nowMillis());
+        world.scheduler().after(TICK_MILLIS, this::tick);
     }
 
-    private void lookAtHead(VirtualHeadCall line, long now) {
-        int most = plan.prefilling() ? patience.firstTokenMillis() : patience.nextTokenMillis();
-        long silentMillis = now - heardMillis;
-        if (silentMillis > patience.suspicionMillis() && gateway.desk().gone(line.workerId())) {
-            headLost(line, "is not heard of any more");
-        } else if (watching.suspects(heardMillis, now)) {
-            line.probe(watching.answerMillis(), here -> probed(line, here));
-        } else if (silentMillis > most) {
-            headLost(line, "sent nothing for too long");
+    private void checkHead(VirtualHeadCall call, long now) {
+        int timeoutMillis =
+                plan.isPrefilling() ? timeouts.firstTokenMillis() : timeouts.nextTokenMillis();
+        long silentMillis = now - lastEventMillis;
+        if (silentMillis > timeouts.suspicionMillis()
+                && gateway.routeService().isGone(call.workerId())) {
+            onHeadLost(call, "is not heard of any more");
+        } else if (headMonitor.tryStartProbe(lastEventMillis, now)) {
+            call.probe(headMonitor.probeTimeoutMillis(), alive -> onProbeResult(call, alive));
+        } else if (silentMillis > timeoutMillis) {
+            onHeadLost(call, "sent nothing for too long");
         }
     }
 
-    private void probed(VirtualHeadCall line, boolean here) {
-        if (head != line || over) {
+    private void onProbeResult(VirtualHeadCall call, boolean alive) {
+        if (head != call || done) {
             return;
         }
-        if (here) {
-            watching.answered(world.nowMillis());
+        if (alive) {
+            headMonitor.onProbeSucceeded(world.nowMillis());
         } else {
-            watching.lost();
-            headLost(line, "did not answer");
+            headMonitor.onProbeFailed();
+            onHeadLost(call, "did not answer");
         }
     }
 
-    private void headLost(VirtualHeadCall line, String what) {
-        trace("has lost its head: " + line.workerId() + " " + what);
+    private void onHeadLost(VirtualHeadCall call, String reason) {
+        trace("has lost its head: " + call.workerId() + " " + reason);
         head = null;
-        letGo();
-        line.hangUp();
-        failed(Problems.lost("Worker " + line.workerId() + " " + what + "."), line.workerId());
+        cancelPreviousHead();
+        call.cancel();
+        onFailure(
+                Problems.workerLost("Worker " + call.workerId() + " " + reason + "."),
+                call.workerId());
     }
 
-    /** The gateway dies: to the head its caller has hung up. */
-    void gatewayDied() {
-        world.tally().failed(Problem.Kind.NOT_LEADER);
+    /** Ends the generation because its gateway died; the head sees a cancelled call. */
+    void onGatewayDied() {
+        world.stats().recordFailure(Problem.Kind.NOT_LEADER);
         trace("has lost its gateway");
         end();
     }
 
-    /** A worker died; if it was the head, the call to it breaks. */
-    void workerDied(VirtualWorker worker, boolean closing, long noticedMillis) {
-        VirtualHeadCall line = head;
-        if (line != null && line.leadsTo(worker)) {
-            line.died(closing, noticedMillis);
+    /** Breaks the call if the dead worker was the head. */
+    void onWorkerDied(VirtualWorker worker, boolean closesConnections, long detectionMillis) {
+        VirtualHeadCall call = head;
+        if (call != null && call.targets(worker)) {
+            call.onWorkerDied(closesConnections, detectionMillis);
         }
     }
 
     private void giveUp(Problem problem) {
         trace("is given up: " + problem.message());
-        if (question.mustSucceed()) {
-            world.broken(
+        if (request.mustSucceed()) {
+            world.reportViolation(
                     "the world has healed, and session %s fails: %s"
                             .formatted(id, problem.message()));
         }
-        world.tally().failed(problem.kind());
+        world.stats().recordFailure(problem.kind());
         end();
     }
 
     private void end() {
-        over = true;
-        settle();
-        letGo();
-        VirtualHeadCall line = head;
+        done = true;
+        settleUsage();
+        cancelPreviousHead();
+        VirtualHeadCall call = head;
         head = null;
-        if (line != null) {
-            line.hangUp();
+        if (call != null) {
+            call.cancel();
         }
-        release();
-        world.answers().ended(this);
+        releaseRoute();
+        world.workload().onEnded(this);
     }
 
-    /** Each token counts once, and the prompt if there is anything to show for it. */
-    private void settle() {
-        meter.settle();
+    /** Checks that each token was metered once, and the prompt too unless there was no output. */
+    private void settleUsage() {
+        meter.flush();
         int tokens = plan.committed().size();
-        boolean right =
-                tokensCounted == tokens
-                        && (promptsCounted == question.prompt().length
-                                || (tokens == 0 && promptsCounted == 0));
-        if (!right) {
-            world.broken(
+        boolean correct =
+                meteredOutputTokens == tokens
+                        && (meteredPromptTokens == request.prompt().length
+                                || (tokens == 0 && meteredPromptTokens == 0));
+        if (!correct) {
+            world.reportViolation(
                     "session %s has %d tokens, and %d are counted, %d of the prompt"
-                            .formatted(id, tokens, tokensCounted, promptsCounted));
+                            .formatted(id, tokens, meteredOutputTokens, meteredPromptTokens));
         }
     }
 
-    private void release() {
+    private void releaseRoute() {
         Ticket ticket = plan.ticket();
         if (ticket != null) {
-            gateway.desk().release(ticket);
+            gateway.routeService().release(ticket);
         }
     }
 
-    void trace(String what) {
-        world.trace().note("session " + Long.toHexString(id.low()), what);
+    void trace(String message) {
+        world.trace().logSession("session " + Long.toHexString(id.low()), message);
     }
 
-    /** A route in words. */
-    static String route(Ticket ticket) {
+    static String formatRoute(Ticket ticket) {
         return ticket.stages().stream().map(RouteStage::workerId).collect(Collectors.joining(" → "))
                 + " (epoch "
                 + ticket.epoch()
                 + ")";
     }
 
-    /** Workers of the newest route that the gateway has heard of. */
+    /** The workers of the newest route known to the gateway. */
     List<String> workers() {
         Ticket ticket = plan.ticket();
         return ticket == null

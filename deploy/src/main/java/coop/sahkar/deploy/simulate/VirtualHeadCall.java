@@ -16,13 +16,13 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * A gateway's call to a head, with the stream of events that comes back: in order, late when the
- * network between them is cut, and not at all when one of them has died.
+ * A gateway's streaming call to a head. Events arrive in order, are delayed while the network is
+ * cut, and stop when either side dies.
  */
 final class VirtualHeadCall implements GenerationSink {
-    private static final long AGAIN_MILLIS = 20;
+    private static final long RETRY_MILLIS = 20;
 
-    private final VirtualGeneration answer;
+    private final VirtualGeneration generation;
     private final VirtualWorker worker;
     private final ControlPath path;
     private final SealedTicket ticket;
@@ -30,14 +30,14 @@ final class VirtualHeadCall implements GenerationSink {
     private final int boot;
     private final Deque<GenerationEvent> events = new ArrayDeque<>();
     private int epoch;
-    private boolean pumps;
-    private boolean over;
+    private boolean flushScheduled;
+    private boolean closed;
 
     VirtualHeadCall(
-            VirtualGeneration answer, VirtualWorker worker, SealedTicket ticket, World world) {
-        this.answer = answer;
+            VirtualGeneration generation, VirtualWorker worker, SealedTicket ticket, World world) {
+        this.generation = generation;
         this.worker = worker;
-        this.path = worker.control().to(answer.gateway());
+        this.path = worker.control().pathTo(generation.gateway());
         this.ticket = ticket;
         this.world = world;
         this.boot = worker.boot();
@@ -48,171 +48,172 @@ final class VirtualHeadCall implements GenerationSink {
         return worker.id;
     }
 
-    boolean leadsTo(VirtualWorker other) {
+    boolean targets(VirtualWorker other) {
         return worker == other;
     }
 
     /** Asks the head to run the generation. */
     void run(GenerationStart start) {
-        toHead(() -> begin(start));
+        sendToHead(() -> startAtHead(start));
     }
 
-    private void begin(GenerationStart start) {
-        Optional<Problem> denied = worker.ring().admitHead(ticket.ticket());
+    private void startAtHead(GenerationStart start) {
+        Optional<Problem> denied = worker.directory().admitHead(ticket.ticket());
         if (denied.isPresent()) {
-            failed(denied.get(), "");
+            onFailed(denied.get(), "");
             return;
         }
-        say(
+        emit(
                 GenerationEvent.newBuilder()
                         .setStarted(Started.newBuilder().setPromptTokens(start.prompt().length))
                         .build());
         Ticket opened = ticket.ticket();
-        VirtualStage stage = worker.ring().find(opened.session(), opened.epoch());
-        if (over) {
-            worker.ring().forget(opened.session(), opened.epoch());
+        VirtualStage stage = worker.directory().find(opened.session(), opened.epoch());
+        if (closed) {
+            worker.directory().forget(opened.session(), opened.epoch());
         } else if (stage == null || !stage.start(start)) {
-            failed(Problem.of(Problem.Kind.OVERLOADED, "Its mailbox is full."), worker.id);
+            onFailed(Problem.of(Problem.Kind.OVERLOADED, "Its mailbox is full."), worker.id);
         }
     }
 
-    /** The gateway does not listen any more. */
-    void hangUp() {
-        if (!over) {
-            over = true;
+    /** Cancels the call from the gateway's side. */
+    void cancel() {
+        if (!closed) {
+            closed = true;
             events.clear();
-            toHead(this::cancel);
+            sendToHead(this::cancelAtHead);
         }
     }
 
-    private void cancel() {
+    private void cancelAtHead() {
         Ticket opened = ticket.ticket();
         for (VirtualStage stage : worker.stages()) {
             stage.cancel(opened.session(), opened.epoch());
         }
-        worker.ring().forget(opened.session(), epoch);
+        worker.directory().forget(opened.session(), epoch);
     }
 
-    /** Asks whether the head is there; the answer comes within so many milliseconds or is no. */
-    void probe(long withinMillis, Consumer<Boolean> heard) {
-        boolean reaches = path.passes() && worker.up() && !worker.asleep();
-        long trip = 2L * path.latencyMillis();
-        boolean here = reaches && worker.boot() == boot && trip < withinMillis;
-        world.agenda().after(here ? trip : withinMillis, () -> heard.accept(here));
+    /** Probes the head's liveness; reports false if no reply arrives within the timeout. */
+    void probe(long timeoutMillis, Consumer<Boolean> callback) {
+        boolean reachable = path.isConnected() && worker.isUp() && !worker.isPaused();
+        long roundTripMillis = 2L * path.latencyMillis();
+        boolean alive = reachable && worker.boot() == boot && roundTripMillis < timeoutMillis;
+        world.scheduler()
+                .after(alive ? roundTripMillis : timeoutMillis, () -> callback.accept(alive));
     }
 
-    /** Its worker has died; the gateway learns of it if the connection is closed. */
-    void died(boolean closing, long noticedMillis) {
-        if (closing) {
-            world.agenda().after(noticedMillis, this::broke);
+    /** The gateway notices the worker's death only if the connection is closed. */
+    void onWorkerDied(boolean closesConnections, long detectionMillis) {
+        if (closesConnections) {
+            world.scheduler().after(detectionMillis, this::onBroken);
         }
     }
 
-    private void broke() {
-        if (!over) {
-            over = true;
-            answer.lineBroke(this);
+    private void onBroken() {
+        if (!closed) {
+            closed = true;
+            generation.onCallBroken(this);
         }
     }
 
-    private void toHead(Runnable what) {
-        world.agenda()
+    private void sendToHead(Runnable action) {
+        world.scheduler()
                 .after(
                         path.latencyMillis(),
                         () -> {
-                            if (!worker.up() || worker.boot() != boot) {
-                                world.agenda().after(path.latencyMillis(), this::broke);
-                            } else if (path.passes()) {
-                                worker.whenAwake(what);
+                            if (!worker.isUp() || worker.boot() != boot) {
+                                world.scheduler().after(path.latencyMillis(), this::onBroken);
+                            } else if (path.isConnected()) {
+                                worker.runWhenUnpaused(action);
                             } else {
-                                world.agenda().after(AGAIN_MILLIS, () -> toHead(what));
+                                world.scheduler().after(RETRY_MILLIS, () -> sendToHead(action));
                             }
                         });
     }
 
-    private void say(GenerationEvent event) {
-        if (!over) {
+    private void emit(GenerationEvent event) {
+        if (!closed) {
             events.addLast(event);
-            pump(path.latencyMillis());
+            scheduleFlush(path.latencyMillis());
         }
     }
 
-    private void pump(long millis) {
-        if (!pumps) {
-            pumps = true;
-            world.agenda()
+    private void scheduleFlush(long millis) {
+        if (!flushScheduled) {
+            flushScheduled = true;
+            world.scheduler()
                     .after(
                             millis,
                             () -> {
-                                pumps = false;
+                                flushScheduled = false;
                                 flush();
                             });
         }
     }
 
     private void flush() {
-        if (!path.passes()) {
-            pump(AGAIN_MILLIS);
+        if (!path.isConnected()) {
+            scheduleFlush(RETRY_MILLIS);
             return;
         }
-        while (!over && !events.isEmpty()) {
+        while (!closed && !events.isEmpty()) {
             GenerationEvent event = events.removeFirst();
-            over = event.hasFailed() || event.hasFinished();
-            answer.received(this, event);
+            closed = event.hasFailed() || event.hasFinished();
+            generation.onEvent(this, event);
         }
     }
 
     @Override
-    public void prefilled(int positions) {
-        say(GenerationEvents.prefilled(positions));
+    public void onPrefill(int positions) {
+        emit(GenerationEvents.prefilled(positions));
     }
 
     @Override
-    public void delta(int position, int[] tokens, String text) {
-        answer.committedAtHead(worker.id, position, tokens);
+    public void onDelta(int position, int[] tokens, String text) {
+        generation.checkCommitted(worker.id, position, tokens);
         Delta.Builder delta = Delta.newBuilder().setPosition(position).setText(text);
         for (int token : tokens) {
             delta.addTokens(token);
         }
-        say(GenerationEvent.newBuilder().setDelta(delta).build());
+        emit(GenerationEvent.newBuilder().setDelta(delta).build());
     }
 
     @Override
-    public void finished(GenerationEnd end) {
-        ended();
-        say(GenerationEvents.finished(end));
+    public void onFinished(GenerationEnd end) {
+        removeSession();
+        emit(GenerationEvents.finished(end));
     }
 
     @Override
-    public void rerouted(SealedTicket route, long repairMicros) {
+    public void onRerouted(SealedTicket route, long repairMicros) {
         epoch = route.ticket().epoch();
-        answer.trace("goes on along " + VirtualGeneration.route(route.ticket()));
-        say(GenerationEvents.rerouted(route, repairMicros));
+        generation.trace("goes on along " + VirtualGeneration.formatRoute(route.ticket()));
+        emit(GenerationEvents.rerouted(route, repairMicros));
     }
 
     @Override
-    public void leaving() {
-        answer.trace("is asked to leave " + worker.id);
-        say(GenerationEvents.leaving());
+    public void onHeadLeaving() {
+        generation.trace("is asked to leave " + worker.id);
+        emit(GenerationEvents.leaving());
     }
 
     @Override
-    public void noSpare(Problem problem, String workerId) {
+    public void onNoSpareRoute(Problem problem, String workerId) {
         failed(problem, workerId, true);
     }
 
     @Override
-    public void failed(Problem problem, String workerId) {
+    public void onFailed(Problem problem, String workerId) {
         failed(problem, workerId, false);
     }
 
     private void failed(Problem problem, String workerId, boolean noSpare) {
-        answer.trace("fails at " + worker.id + ": " + problem.message());
-        ended();
-        say(GenerationEvents.failed(problem, workerId, noSpare));
+        generation.trace("fails at " + worker.id + ": " + problem.message());
+        removeSession();
+        emit(GenerationEvents.failed(problem, workerId, noSpare));
     }
 
-    private void ended() {
-        worker.ring().forget(ticket.ticket().session(), epoch);
+    private void removeSession() {
+        worker.directory().forget(ticket.ticket().session(), epoch);
     }
 }

@@ -8,83 +8,83 @@ import java.util.Deque;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The connection by which one worker sends to another. It keeps order, and when it breaks all that
- * is under way on it is lost and both ends are told, each in its own time. A loose one, though,
- * also delivers now and then late or twice: as where what an old connection still brings in meets
- * what came on the one after it.
+ * A simulated one-way connection between two workers. It preserves order. When it breaks, messages
+ * in flight are lost and each end is notified after its own delay. An unreliable network also
+ * delays or duplicates some messages, as happens when an old connection's messages overlap with
+ * those of its successor.
  */
 final class VirtualLink {
-    /** Messages that may wait at one end before the invariants call it unbounded. */
-    static final int MOST_WAITING = 8192;
+    /** More queued messages than this at one end violate the invariant that queues are bounded. */
+    static final int MAX_QUEUED = 8192;
 
-    /** A link on which nothing is heard for so long is lost. */
-    static final long SILENCE_MILLIS = 15_000;
+    /** A link that is silent for this long counts as lost. */
+    static final long SILENCE_TIMEOUT_MILLIS = 15_000;
 
-    private static final long DIAL_MILLIS = 5_000;
-    private static final long OFFER_AGAIN_MILLIS = 5;
-    private static final long REST_MILLIS = 200;
-    private static final long MOST_REST_MILLIS = 5_000;
+    private static final long CONNECT_TIMEOUT_MILLIS = 5_000;
+    private static final long REDELIVERY_MILLIS = 5;
+    private static final long MIN_BACKOFF_MILLIS = 200;
+    private static final long MAX_BACKOFF_MILLIS = 5_000;
     private static final int JITTER_MILLIS = 3;
-    private static final int LATE_MILLIS = 400;
+    private static final int MAX_DELAY_MILLIS = 400;
 
     private enum State {
-        /** It is dialled with the next message. */
+        /** The next message opens a connection. */
         CLOSED,
-        /** What is sent arrives. */
+        /** Messages are delivered. */
         OPEN,
-        /** What is sent is lost, and nobody has noticed. */
+        /** Messages are lost, and neither end has noticed yet. */
         DEAD
     }
 
     final VirtualWorker from;
     final VirtualWorker to;
     private final VirtualRing ring;
-    private final SeededRandom chance;
+    private final SeededRandom random;
     private final int latencyMillis;
-    private final Deque<AddressedMessage> held = new ArrayDeque<>();
-    private final Deque<AddressedMessage> arrived = new ArrayDeque<>();
+    private final Deque<AddressedMessage> outbox = new ArrayDeque<>();
+    private final Deque<AddressedMessage> inbox = new ArrayDeque<>();
     private State state = State.CLOSED;
     private int connection;
     private long lastArrivalMillis;
     private long notBeforeMillis;
-    private boolean offersAgain;
-    private RecentCloses closes = new RecentCloses();
-    private boolean saysAgain;
+    private boolean redeliveryScheduled;
+    private RecentCloses pendingCloses = new RecentCloses();
+    private boolean resendScheduled;
 
-    /** Whether it was dialled only to say again which sessions are over. */
-    private boolean ahead;
+    /** Whether the connection was opened only to resend session close messages. */
+    private boolean onlyForCloses;
 
-    /** Times in a row that nothing got through. */
+    /** Consecutive connections that delivered nothing. */
     private int failures;
 
-    VirtualLink(VirtualWorker from, VirtualWorker to, VirtualRing ring, SeededRandom chance) {
+    VirtualLink(VirtualWorker from, VirtualWorker to, VirtualRing ring, SeededRandom random) {
         this.from = from;
         this.to = to;
         this.ring = ring;
-        this.chance = chance;
-        this.latencyMillis = (int) chance.spread(1, 60);
+        this.random = random;
+        this.latencyMillis = (int) random.logUniform(1, 60);
     }
 
     void send(AddressedMessage message) {
-        ahead = false;
-        boolean rests = state == State.CLOSED && ring.nowMillis() < notBeforeMillis;
-        if (state == State.CLOSED && !rests) {
-            dial();
+        onlyForCloses = false;
+        boolean backingOff = state == State.CLOSED && ring.nowMillis() < notBeforeMillis;
+        if (state == State.CLOSED && !backingOff) {
+            connect();
         }
         if (message.message() instanceof StageMessage.Close) {
-            closes.said(message, nowNanos());
+            pendingCloses.add(message, nowNanos());
         }
-        if (rests) {
-            ring.tell(from, to, "it was lost a moment ago");
-            sayAgain();
+        if (backingOff) {
+            ring.notifyPeerLost(from, to, "it was lost a moment ago");
+            scheduleCloseResend();
         } else {
-            pass(message);
+            sendOrQueue(message);
         }
     }
 
-    private void pass(AddressedMessage message) {
-        if (state == State.OPEN && ring.cut(from, to)) {
-            held.addLast(message);
+    private void sendOrQueue(AddressedMessage message) {
+        if (state == State.OPEN && ring.isCut(from, to)) {
+            outbox.addLast(message);
         } else if (state == State.OPEN) {
             transmit(message);
         }
@@ -94,49 +94,50 @@ final class VirtualLink {
         return TimeUnit.MILLISECONDS.toNanos(ring.nowMillis());
     }
 
-    /** Has the other dialled again if it may not have heard which sessions are over. */
-    private void sayAgain() {
-        if (saysAgain || closes.due(nowNanos()).isEmpty()) {
+    /** Schedules a reconnect if the peer may have missed session close messages. */
+    private void scheduleCloseResend() {
+        if (resendScheduled || pendingCloses.toResend(nowNanos()).isEmpty()) {
             return;
         }
-        saysAgain = true;
-        from.later(Math.max(1, notBeforeMillis - ring.nowMillis()), this::dialOwing);
+        resendScheduled = true;
+        from.schedule(Math.max(1, notBeforeMillis - ring.nowMillis()), this::reconnectForCloses);
     }
 
-    private void dialOwing() {
-        saysAgain = false;
-        if (state == State.CLOSED && !closes.due(nowNanos()).isEmpty()) {
-            ahead = true;
-            dial();
+    private void reconnectForCloses() {
+        resendScheduled = false;
+        if (state == State.CLOSED && !pendingCloses.toResend(nowNanos()).isEmpty()) {
+            onlyForCloses = true;
+            connect();
         }
     }
 
-    private void dial() {
+    private void connect() {
         connection++;
-        state = to.up() ? State.OPEN : State.DEAD;
-        int dialled = connection;
+        state = to.isUp() ? State.OPEN : State.DEAD;
+        int attempt = connection;
         if (state == State.DEAD) {
             breakLater(2L * latencyMillis + 1, "nobody answers there");
-        } else if (ring.cut(from, to) || ring.cut(to, from) || to.asleep()) {
+        } else if (ring.isCut(from, to) || ring.isCut(to, from) || to.isPaused()) {
             ring.after(
-                    DIAL_MILLIS,
+                    CONNECT_TIMEOUT_MILLIS,
                     () -> {
-                        boolean still = ring.cut(from, to) || ring.cut(to, from) || to.asleep();
-                        if (still) {
-                            breakIf(dialled, "it does not answer");
+                        boolean stillUnreachable =
+                                ring.isCut(from, to) || ring.isCut(to, from) || to.isPaused();
+                        if (stillUnreachable) {
+                            breakIfCurrent(attempt, "it does not answer");
                         }
                     });
         }
-        closes.due(nowNanos()).forEach(this::pass);
+        pendingCloses.toResend(nowNanos()).forEach(this::sendOrQueue);
     }
 
     private void transmit(AddressedMessage message) {
         int sentOn = connection;
-        long arrival = ring.nowMillis() + latencyMillis + chance.below(JITTER_MILLIS);
-        if (ring.loose(chance)) {
-            long late = arrival + 1 + chance.below(LATE_MILLIS);
+        long arrival = ring.nowMillis() + latencyMillis + random.below(JITTER_MILLIS);
+        if (ring.shouldReorder(random)) {
+            long late = arrival + 1 + random.below(MAX_DELAY_MILLIS);
             ring.at(late, () -> arrive(message, sentOn));
-            if (chance.happens(0.5)) {
+            if (random.happens(0.5)) {
                 return;
             }
         }
@@ -145,19 +146,19 @@ final class VirtualLink {
     }
 
     private void arrive(AddressedMessage message, int sentOn) {
-        if (sentOn == connection && state == State.OPEN && to.up()) {
+        if (sentOn == connection && state == State.OPEN && to.isUp()) {
             failures = 0;
-            arrived.addLast(message);
+            inbox.addLast(message);
             deliver();
         }
     }
 
-    /** Hands over what has come, as far as the receiver takes it. */
+    /** Delivers the received messages until the receiver's mailbox is full. */
     void deliver() {
-        while (!arrived.isEmpty() && to.up() && !to.asleep()) {
-            AddressedMessage left = to.ring().take(arrived.removeFirst());
-            if (left != null) {
-                arrived.addFirst(left);
+        while (!inbox.isEmpty() && to.isUp() && !to.isPaused()) {
+            AddressedMessage rejected = to.directory().receive(inbox.removeFirst());
+            if (rejected != null) {
+                inbox.addFirst(rejected);
                 deliverLater();
                 return;
             }
@@ -165,97 +166,98 @@ final class VirtualLink {
     }
 
     private void deliverLater() {
-        if (!offersAgain) {
-            offersAgain = true;
+        if (!redeliveryScheduled) {
+            redeliveryScheduled = true;
             ring.after(
-                    OFFER_AGAIN_MILLIS,
+                    REDELIVERY_MILLIS,
                     () -> {
-                        offersAgain = false;
+                        redeliveryScheduled = false;
                         deliver();
                     });
         }
     }
 
-    /** The cut between its ends may be over: what waited is sent. */
-    void healed() {
-        if (!ring.cut(from, to) && state == State.OPEN) {
-            while (!held.isEmpty()) {
-                transmit(held.removeFirst());
+    /** Sends the queued messages if the network cut has healed. */
+    void onHealed() {
+        if (!ring.isCut(from, to) && state == State.OPEN) {
+            while (!outbox.isEmpty()) {
+                transmit(outbox.removeFirst());
             }
         }
     }
 
-    /** From here on nothing comes through, and it is found out when nobody says a word. */
-    void silent() {
+    /** Breaks the link if it is still cut or paused when the silence timeout expires. */
+    void startSilenceTimer() {
         if (state != State.CLOSED) {
             int cutOn = connection;
             ring.after(
-                    SILENCE_MILLIS + chance.below(2000),
+                    SILENCE_TIMEOUT_MILLIS + random.below(2000),
                     () -> {
-                        boolean still =
-                                ring.cut(from, to)
-                                        || ring.cut(to, from)
-                                        || from.asleep()
-                                        || to.asleep();
-                        if (still) {
-                            breakIf(cutOn, "nothing was heard for 15 s");
+                        boolean stillUnreachable =
+                                ring.isCut(from, to)
+                                        || ring.isCut(to, from)
+                                        || from.isPaused()
+                                        || to.isPaused();
+                        if (stillUnreachable) {
+                            breakIfCurrent(cutOn, "nothing was heard for 15 s");
                         }
                     });
         }
     }
 
-    /** One end has died; the other finds out after so many milliseconds. */
-    void ended(long noticedMillis) {
-        held.clear();
-        arrived.clear();
+    /** Marks the link dead; the surviving end notices after the given delay. */
+    void onPeerDied(long detectionMillis) {
+        outbox.clear();
+        inbox.clear();
         if (state != State.CLOSED) {
             state = State.DEAD;
-            breakLater(noticedMillis, "the connection was closed");
+            breakLater(detectionMillis, "the connection was closed");
         }
     }
 
-    /** The connection breaks although both ends are well. */
+    /** Breaks the connection although both ends are healthy. */
     void reset() {
-        breakIf(connection, "the connection was reset");
+        breakIfCurrent(connection, "the connection was reset");
     }
 
-    private void breakLater(long millis, String why) {
+    private void breakLater(long millis, String reason) {
         int dead = connection;
-        ring.after(millis, () -> breakIf(dead, why));
+        ring.after(millis, () -> breakIfCurrent(dead, reason));
     }
 
-    private void breakIf(int broken, String why) {
-        if (connection != broken || state == State.CLOSED) {
+    private void breakIfCurrent(int connectionId, String reason) {
+        if (connection != connectionId || state == State.CLOSED) {
             return;
         }
-        boolean unused = ahead && failures > 0;
+        boolean unused = onlyForCloses && failures > 0;
         state = State.CLOSED;
         connection++;
-        long rest = Math.min(MOST_REST_MILLIS, REST_MILLIS << Math.min(failures++, 10));
-        notBeforeMillis = ring.nowMillis() + rest;
-        held.clear();
-        if (chance.happens(0.5)) {
-            arrived.clear(); // or they lie in the receiver's buffers and are still read
+        long backoffMillis =
+                Math.min(MAX_BACKOFF_MILLIS, MIN_BACKOFF_MILLIS << Math.min(failures++, 10));
+        notBeforeMillis = ring.nowMillis() + backoffMillis;
+        outbox.clear();
+        if (random.happens(0.5)) {
+            inbox.clear(); // otherwise they are in the receiver's buffers and are still read
         }
-        sayAgain();
+        scheduleCloseResend();
         if (!unused) {
-            ring.tell(from, to, why);
-            ring.tell(to, from, why);
+            ring.notifyPeerLost(from, to, reason);
+            ring.notifyPeerLost(to, from, reason);
         }
     }
 
-    /** The sender's process has ended, and what it remembered is gone. */
-    void forgot() {
-        closes = new RecentCloses();
-        saysAgain = false;
+    /** Clears the state that the sender loses when its process ends. */
+    void resetSenderState() {
+        pendingCloses = new RecentCloses();
+        resendScheduled = false;
         failures = 0;
     }
 
-    boolean open() {
+    boolean isOpen() {
         return state == State.OPEN;
     }
 
-    int waiting() {
-        return Math.max(held.size(), arrived.size());
+    int maxQueued() {
+        return Math.max(outbox.size(), inbox.size());
     }
 }

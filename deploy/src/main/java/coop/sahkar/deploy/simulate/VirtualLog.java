@@ -20,46 +20,51 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The log that the coordinators share, and the state that {@link Transition} makes of it: at once
- * where it is led, a little later elsewhere. Consensus itself is taken for granted; that it needs a
- * majority, takes time to elect, and leaves a leader that was cut off believing in itself, is not.
+ * A model of the coordinators' Raft log. {@link Transition} applies commands immediately on the
+ * leader and with a lag on followers. The consensus protocol itself is not simulated, but its
+ * effects are: it needs a majority, elections take time, and an isolated leader believes for a
+ * while that it still leads.
  */
 final class VirtualLog {
     private static final long STEP_DOWN_MILLIS = 1500;
     private static final int LAG_MILLIS = 150;
 
-    private final EventScheduler agenda;
-    private final SeededRandom chance;
+    private final EventScheduler scheduler;
+    private final SeededRandom random;
     private final Trace trace;
     private final Invariants invariants;
     private final boolean replay;
 
-    /** Draws for usage, so that it leaves the course of everything else as it is. */
-    private final SeededRandom forUsage;
+    /**
+     * A separate random stream for usage commands, so that they do not perturb the rest of the run.
+     */
+    private final SeededRandom usageRandom;
 
     private final List<Replica> replicas = new ArrayList<>();
     private final Deque<Entry> entries = new ArrayDeque<>();
     private long firstIndex;
-    private PoolState newest = PoolState.EMPTY;
+    private PoolState committed = PoolState.EMPTY;
     private int leader = -1;
     private boolean electing;
 
     private record Entry(LoggedCommand command, PoolState after) {}
 
     /**
-     * @param forUsage draws for commands that post usage
-     * @param replay whether every replica applies every command itself and must come to the same
+     * Creates an empty log.
+     *
+     * @param usageRandom the random stream for usage commands
+     * @param replay whether every replica applies each command itself and must reach the same state
      */
     VirtualLog(
-            EventScheduler agenda,
-            SeededRandom chance,
-            SeededRandom forUsage,
+            EventScheduler scheduler,
+            SeededRandom random,
+            SeededRandom usageRandom,
             Trace trace,
             Invariants invariants,
             boolean replay) {
-        this.agenda = agenda;
-        this.chance = chance;
-        this.forUsage = forUsage;
+        this.scheduler = scheduler;
+        this.random = random;
+        this.usageRandom = usageRandom;
         this.trace = trace;
         this.invariants = invariants;
         this.replay = replay;
@@ -71,21 +76,21 @@ final class VirtualLog {
         return replica;
     }
 
-    /** What is committed. */
-    PoolState newest() {
-        return newest;
+    /** The latest committed state. */
+    PoolState committed() {
+        return committed;
     }
 
-    /** Looks whether there is a leader that a majority hears, and has one elected otherwise. */
-    void settle() {
-        if (leader >= 0 && !replicas.get(leader).hearsMajority()) {
+    /** Schedules an election unless the leader reaches a majority. */
+    void checkLeadership() {
+        if (leader >= 0 && !replicas.get(leader).reachesMajority()) {
             Replica old = replicas.get(leader);
             leader = -1;
-            agenda.after(old.up ? chance.between(1, STEP_DOWN_MILLIS) : 0, () -> stepDown(old));
+            scheduler.after(old.up ? random.between(1, STEP_DOWN_MILLIS) : 0, () -> stepDown(old));
         }
         if (leader < 0 && !electing) {
             electing = true;
-            agenda.after(chance.between(400, 2500), this::elect);
+            scheduler.after(random.between(400, 2500), this::elect);
         }
     }
 
@@ -97,44 +102,45 @@ final class VirtualLog {
 
     private void elect() {
         electing = false;
-        List<Replica> fit = replicas.stream().filter(Replica::hearsMajority).toList();
-        if (leader >= 0 || fit.isEmpty()) {
+        List<Replica> candidates = replicas.stream().filter(Replica::reachesMajority).toList();
+        if (leader >= 0 || candidates.isEmpty()) {
             return;
         }
-        Replica elected = chance.pick(fit);
+        Replica elected = random.pick(candidates);
         leader = elected.index;
         elected.catchUp(lastIndex());
         elected.leads = true;
-        trace.say(elected.id, "leads");
+        trace.log(elected.id, "leads");
     }
 
     private long lastIndex() {
         return firstIndex + entries.size();
     }
 
-    private SeededRandom dice(Command command) {
-        return command instanceof Command.PostUsage ? forUsage : chance;
+    private SeededRandom randomFor(Command command) {
+        return command instanceof Command.PostUsage ? usageRandom : random;
     }
 
     private Optional<Refusal> append(Command command) {
-        SeededRandom dice = dice(command);
-        LoggedCommand logged = new LoggedCommand(new CommandId(dice.bits(), dice.bits()), command);
-        PoolState before = newest;
+        SeededRandom source = randomFor(command);
+        LoggedCommand logged =
+                new LoggedCommand(new CommandId(source.nextLong(), source.nextLong()), command);
+        PoolState before = committed;
         Outcome outcome = Transition.apply(before, logged);
-        newest = outcome.state();
-        invariants.applied(before, command, outcome);
-        if (dice.happens(0.05)) {
-            invariants.repeated(newest, outcome, Transition.apply(newest, logged));
+        committed = outcome.state();
+        invariants.checkApplied(before, command, outcome);
+        if (source.happens(0.05)) {
+            invariants.checkIdempotent(committed, outcome, Transition.apply(committed, logged));
         }
-        entries.addLast(new Entry(logged, newest));
+        entries.addLast(new Entry(logged, committed));
         return Optional.ofNullable(outcome.refusal());
     }
 
-    private void spread(SeededRandom dice) {
+    private void replicate(SeededRandom source) {
         long index = lastIndex();
         for (Replica replica : replicas) {
-            if (replica.hearsMajority() && replica.applied < index) {
-                agenda.after(dice.between(1, LAG_MILLIS), () -> replica.hear(index));
+            if (replica.reachesMajority() && replica.applied < index) {
+                scheduler.after(source.between(1, LAG_MILLIS), () -> replica.receiveUpTo(index));
             }
         }
         long oldest = replicas.stream().mapToLong(r -> r.applied).min().orElse(index);
@@ -144,7 +150,7 @@ final class VirtualLog {
         }
     }
 
-    /** One coordinator's copy. */
+    /** One coordinator's replica. */
     final class Replica implements ReplicatedLog {
         private final String id;
         private final int index;
@@ -152,7 +158,7 @@ final class VirtualLog {
         private PoolState state = PoolState.EMPTY;
         private long applied;
         private boolean up;
-        private boolean cutOff;
+        private boolean isolated;
         private boolean leads;
 
         private Replica(String id, int index) {
@@ -160,43 +166,43 @@ final class VirtualLog {
             this.index = index;
         }
 
-        /** Starts with what is on its disk. */
+        /** Starts from the state on disk. */
         void start() {
             if (replay) {
-                PoolState read = readBack(state);
-                invariants.recovered(state, read);
+                PoolState read = snapshotRoundTrip(state);
+                invariants.checkSnapshotRoundTrip(state, read);
                 state = read;
             }
             listeners.clear();
             up = true;
-            long there = lastIndex();
-            agenda.after(chance.between(1, LAG_MILLIS), () -> hear(there));
-            settle();
+            long targetIndex = lastIndex();
+            scheduler.after(random.between(1, LAG_MILLIS), () -> receiveUpTo(targetIndex));
+            checkLeadership();
         }
 
         void stop() {
             up = false;
-            settle();
+            checkLeadership();
         }
 
-        /** Whether the other coordinators cannot be heard. */
-        void cutOff(boolean cut) {
-            cutOff = cut;
-            long there = lastIndex();
-            if (!cut) {
-                agenda.after(chance.between(1, LAG_MILLIS), () -> hear(there));
+        /** Disconnects this replica from the other coordinators, or reconnects it. */
+        void setIsolated(boolean value) {
+            isolated = value;
+            long targetIndex = lastIndex();
+            if (!value) {
+                scheduler.after(random.between(1, LAG_MILLIS), () -> receiveUpTo(targetIndex));
             }
-            settle();
+            checkLeadership();
         }
 
-        boolean hearsMajority() {
-            long together = replicas.stream().filter(r -> r.up && !r.cutOff).count();
-            boolean alone = cutOff && replicas.size() > 1;
-            return up && !alone && together * 2 > replicas.size();
+        boolean reachesMajority() {
+            long connected = replicas.stream().filter(r -> r.up && !r.isolated).count();
+            boolean alone = isolated && replicas.size() > 1;
+            return up && !alone && connected * 2 > replicas.size();
         }
 
-        private void hear(long untilIndex) {
-            if (up && (!cutOff || replicas.size() == 1)) {
+        private void receiveUpTo(long untilIndex) {
+            if (up && (!isolated || replicas.size() == 1)) {
                 catchUp(untilIndex);
             }
         }
@@ -206,17 +212,17 @@ final class VirtualLog {
                 return;
             }
             int skip = (int) (applied - firstIndex);
-            int at = 0;
+            int offset = 0;
             for (Entry entry : entries) {
-                if (at >= skip && firstIndex + at < untilIndex) {
+                if (offset >= skip && firstIndex + offset < untilIndex) {
                     PoolState after =
                             replay
                                     ? Transition.apply(state, entry.command()).state()
                                     : entry.after();
-                    invariants.sameEverywhere(id, entry.after(), after);
+                    invariants.checkReplicaState(id, entry.after(), after);
                     state = after;
                 }
-                at++;
+                offset++;
             }
             applied = untilIndex;
             List.copyOf(listeners).forEach(Runnable::run);
@@ -229,7 +235,7 @@ final class VirtualLog {
 
         @Override
         public PoolState latest() {
-            reachLeader();
+            requireLeader();
             catchUp(lastIndex());
             return state;
         }
@@ -239,24 +245,24 @@ final class VirtualLog {
             return 0;
         }
 
-        private void reachLeader() {
-            if (leader < 0 || !hearsMajority()) {
+        private void requireLeader() {
+            if (leader < 0 || !reachesMajority()) {
                 throw new LogUnavailableException(id + " reaches no leader");
             }
         }
 
         @Override
         public Optional<Refusal> propose(Command command) {
-            reachLeader();
+            requireLeader();
             Optional<Refusal> refusal = append(command);
             replicas.get(leader).catchUp(lastIndex());
             catchUp(lastIndex());
-            spread(dice(command));
+            replicate(randomFor(command));
             return refusal;
         }
 
         @Override
-        public boolean leads() {
+        public boolean isLeader() {
             return leads;
         }
 
@@ -271,7 +277,7 @@ final class VirtualLog {
         }
     }
 
-    private static PoolState readBack(PoolState state) {
+    private static PoolState snapshotRoundTrip(PoolState state) {
         try {
             return SnapshotCodec.read(new ByteArrayInputStream(SnapshotCodec.write(state)));
         } catch (IOException e) {

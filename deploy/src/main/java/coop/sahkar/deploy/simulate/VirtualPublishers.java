@@ -10,58 +10,58 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 
 /**
- * Who offers the bytes of models. A publisher that ends does so once workers hold every block, as
- * 'sahkar publish' does; from then on bytes come from workers' disks alone. Now and then one is
- * back for a while, to have its model cut anew.
+ * The sources of model weights. Like {@code sahkar publish}, a publisher exits once workers hold
+ * every block; after that, weights come only from workers' disks. Occasionally a publisher returns
+ * for a while to reshard its model.
  */
 final class VirtualPublishers {
-    /** After which coordinators know that a source is silent. */
-    private static final long NOTICED_MILLIS = 6000;
+    /** How long coordinators take to notice that a source is unreachable. */
+    private static final long DETECTION_MILLIS = 6000;
 
-    private static final long LOOK_MILLIS = 5000;
-    private static final int MOST_STAGES = 4;
+    private static final long POLL_MILLIS = 5000;
+    private static final int MAX_STAGES = 4;
 
     private final World world;
-    private final SeededRandom chance;
-    private final SortedSet<String> ended = new TreeSet<>();
-    private final SortedSet<String> silent = new TreeSet<>();
+    private final SeededRandom random;
+    private final SortedSet<String> exited = new TreeSet<>();
+    private final SortedSet<String> unreachable = new TreeSet<>();
 
-    VirtualPublishers(World world, SeededRandom chance) {
+    VirtualPublishers(World world, SeededRandom random) {
         this.world = world;
-        this.chance = chance;
+        this.random = random;
     }
 
-    /** A model was published, and its publisher will not stay. */
-    void published(String model) {
-        world.agenda().after(chance.between(20_000, 90_000), () -> ends(model));
+    /** Schedules the exit of a newly published model's publisher. */
+    void onPublished(String model) {
+        world.scheduler().after(random.between(20_000, 90_000), () -> exitWhenReplicated(model));
     }
 
-    private void ends(String model) {
-        if (!onDisks(model, new Span(0, world.footprint(model).blockCount()))) {
-            world.agenda().after(LOOK_MILLIS, () -> ends(model));
+    private void exitWhenReplicated(String model) {
+        if (!isOnWorkerDisks(model, new Span(0, world.footprint(model).blockCount()))) {
+            world.scheduler().after(POLL_MILLIS, () -> exitWhenReplicated(model));
             return;
         }
-        world.trace().say(name(model), "has no publisher any more");
-        ended.add(model);
-        world.disturbedAll();
-        world.agenda()
+        world.trace().log(modelName(model), "has no publisher any more");
+        exited.add(model);
+        world.resetAllGapTimers();
+        world.scheduler()
                 .after(
-                        NOTICED_MILLIS,
+                        DETECTION_MILLIS,
                         () -> {
-                            if (ended.contains(model)) {
-                                silent.add(model);
+                            if (exited.contains(model)) {
+                                unreachable.add(model);
                             }
                         });
-        world.agenda().after(chance.between(30_000, 200_000), () -> cutAnew(model));
+        world.scheduler().after(random.between(30_000, 200_000), () -> reshard(model));
     }
 
-    private void cutAnew(String model) {
-        VirtualCoordinator coordinator = world.anyCoordinator(chance);
-        ModelRecord record = world.log().newest().models().get(model);
-        if (!world.troubled() || coordinator == null || record == null) {
+    private void reshard(String model) {
+        VirtualCoordinator coordinator = world.anyCoordinator(random);
+        ModelRecord record = world.log().committed().models().get(model);
+        if (!world.isInjectingFaults() || coordinator == null || record == null) {
             return;
         }
-        int stages = chance.below(MOST_STAGES + 1);
+        int stages = random.below(MAX_STAGES + 1);
         try {
             var _ =
                     coordinator
@@ -72,30 +72,30 @@ final class VirtualPublishers {
                                             record.sources(),
                                             stages,
                                             world.nowMillis()));
-            world.trace().say(name(model), "is to be cut into " + stages);
-            ended.remove(model);
-            silent.remove(model);
-            world.disturbedAll();
-            published(model);
+            world.trace().log(modelName(model), "is to be cut into " + stages);
+            exited.remove(model);
+            unreachable.remove(model);
+            world.resetAllGapTimers();
+            onPublished(model);
         } catch (LogUnavailableException e) {
-            world.trace().say(name(model), "cannot be cut anew now");
+            world.trace().log(modelName(model), "cannot be cut anew now");
         }
     }
 
-    /** Models whose sources do not answer, as coordinators know. */
-    SortedSet<String> silent() {
-        return Collections.unmodifiableSortedSet(new TreeSet<>(silent));
+    /** Models whose sources the coordinators know to be unreachable. */
+    SortedSet<String> unreachable() {
+        return Collections.unmodifiableSortedSet(new TreeSet<>(unreachable));
     }
 
-    /** Whether blocks can be fetched now, from a publisher or from workers that are here. */
-    boolean offered(String model, Span span) {
-        return !ended.contains(model) || onDisks(model, span);
+    /** Whether the blocks can be fetched, from a publisher or from live workers. */
+    boolean isFetchable(String model, Span span) {
+        return !exited.contains(model) || isOnWorkerDisks(model, span);
     }
 
-    private boolean onDisks(String model, Span span) {
+    private boolean isOnWorkerDisks(String model, Span span) {
         List<Span> held =
                 world.workers().stream()
-                        .filter(VirtualWorker::takesPart)
+                        .filter(VirtualWorker::isAvailable)
                         .flatMap(worker -> worker.onDisk().stream())
                         .filter(shard -> shard.modelId().equals(model))
                         .map(shard -> shard.span())
@@ -104,7 +104,7 @@ final class VirtualPublishers {
                 .noneMatch(missing -> missing.overlaps(span));
     }
 
-    private static String name(String model) {
+    private static String modelName(String model) {
         return model.substring(0, model.indexOf('@'));
     }
 }

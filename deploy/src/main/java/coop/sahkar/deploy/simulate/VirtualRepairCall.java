@@ -11,82 +11,83 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
 
-/** A head's question for another route: one coordinator after the other, until one has a word. */
+/** A head's request for a repaired route. Tries the coordinators in turn until one responds. */
 final class VirtualRepairCall {
-    private static final long ANSWER_MILLIS = 1_500;
+    private static final long TIMEOUT_MILLIS = 1_500;
 
     private final VirtualWorker worker;
-    private final SealedTicket newest;
-    private final Set<String> lost;
-    private final Consumer<RerouteResult> answer;
-    private final Iterator<ControlPath> left;
+    private final SealedTicket currentTicket;
+    private final Set<String> lostWorkers;
+    private final Consumer<RerouteResult> callback;
+    private final Iterator<ControlPath> remaining;
 
     VirtualRepairCall(
             VirtualWorker worker,
-            SealedTicket newest,
-            Set<String> lost,
-            Consumer<RerouteResult> answer) {
+            SealedTicket currentTicket,
+            Set<String> lostWorkers,
+            Consumer<RerouteResult> callback) {
         this.worker = worker;
-        this.newest = newest;
-        this.lost = lost;
-        this.answer = answer;
-        this.left = worker.paths().iterator();
+        this.currentTicket = currentTicket;
+        this.lostWorkers = lostWorkers;
+        this.callback = callback;
+        this.remaining = worker.paths().iterator();
     }
 
-    void askNext() {
-        if (!left.hasNext()) {
-            none(Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reached."));
+    void tryNextCoordinator() {
+        if (!remaining.hasNext()) {
+            reportNoRoute(Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reached."));
             return;
         }
-        ControlPath path = left.next();
-        if (!path.passes()) {
-            worker.later(ANSWER_MILLIS, this::askNext);
+        ControlPath path = remaining.next();
+        if (!path.isConnected()) {
+            worker.schedule(TIMEOUT_MILLIS, this::tryNextCoordinator);
         } else {
-            worker.later(path.latencyMillis(), () -> arrived(path));
+            worker.schedule(path.latencyMillis(), () -> onRequestArrived(path));
         }
     }
 
-    private void arrived(ControlPath path) {
+    private void onRequestArrived(ControlPath path) {
         VirtualCoordinator coordinator = path.coordinator;
-        if (!coordinator.up()) {
-            worker.later(path.latencyMillis(), this::askNext);
+        if (!coordinator.isUp()) {
+            worker.schedule(path.latencyMillis(), this::tryNextCoordinator);
             return;
         }
-        int epoch = newest.ticket().epoch() + 1;
-        RepairQuery wish =
-                new RepairQuery(newest.ticket(), lost, epoch, RepairQuery.HeadPolicy.STAYS);
-        RouteResult found = coordinator.repairs().repair(wish);
-        if (path.passes()) {
-            worker.later(path.latencyMillis(), () -> answered(found));
+        int epoch = currentTicket.ticket().epoch() + 1;
+        RepairQuery request =
+                new RepairQuery(
+                        currentTicket.ticket(), lostWorkers, epoch, RepairQuery.HeadPolicy.KEEP);
+        RouteResult response = coordinator.repairs().repair(request);
+        if (path.isConnected()) {
+            worker.schedule(path.latencyMillis(), () -> onResponse(response));
         } else {
-            worker.later(ANSWER_MILLIS, this::askNext);
+            worker.schedule(TIMEOUT_MILLIS, this::tryNextCoordinator);
         }
     }
 
-    private void answered(RouteResult found) {
-        switch (found) {
+    private void onResponse(RouteResult response) {
+        switch (response) {
             case RouteResult.Found(var route) -> {
                 SealedTicket next = route.ticket();
-                Optional<Problem> denied = worker.ring().admitHead(next.ticket());
+                Optional<Problem> denied = worker.directory().admitHead(next.ticket());
                 if (denied.isPresent()) {
-                    none(denied.get());
+                    reportNoRoute(denied.get());
                 } else {
-                    answer.accept(new RerouteResult.Found(next));
+                    callback.accept(new RerouteResult.Found(next));
                 }
             }
             case RouteResult.NoRoute(Problem problem, RouteOutlook prospect) -> {
                 if (prospect == RouteOutlook.ANOTHER_HEAD) {
-                    answer.accept(new RerouteResult.NeedsNewHead(problem));
+                    callback.accept(new RerouteResult.NeedsNewHead(problem));
                 } else if (problem.kind().retryable()) {
-                    none(problem);
+                    reportNoRoute(problem);
                 } else {
-                    answer.accept(new RerouteResult.Rejected(problem));
+                    callback.accept(new RerouteResult.Rejected(problem));
                 }
             }
         }
     }
 
-    private void none(Problem problem) {
-        answer.accept(new RerouteResult.Unavailable(problem));
+    private void reportNoRoute(Problem problem) {
+        callback.accept(new RerouteResult.Unavailable(problem));
     }
 }

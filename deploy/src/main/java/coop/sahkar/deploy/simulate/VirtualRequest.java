@@ -8,89 +8,94 @@ import java.util.List;
 import java.util.stream.IntStream;
 
 /**
- * What somebody asks, and what must come.
+ * A simulated request with its expected output.
  *
- * @param modelId the model asked
- * @param seed of the random choice
- * @param prompt tokens; not to be changed
- * @param mostTokens most tokens of the answer
- * @param expected the answer that the whole model gives
- * @param mustSucceed whether nothing is wrong in the world that could excuse a failure
+ * @param modelId the requested model
+ * @param seed the sampling seed
+ * @param prompt the prompt tokens; do not modify
+ * @param maxTokens the maximum number of output tokens
+ * @param expected the output of the unsplit model
+ * @param mustSucceed whether no fault is active that could excuse a failure
  */
-@SuppressWarnings("ArrayRecordComponent") // made here, read by heads, never compared
+@SuppressWarnings("ArrayRecordComponent") // created here, read by heads, never compared
 record VirtualRequest(
         String modelId,
         long seed,
         int[] prompt,
-        int mostTokens,
+        int maxTokens,
         List<Integer> expected,
         boolean mustSucceed) {
-    private static final double EDITED = 0.2;
+    private static final double EDIT_PROBABILITY = 0.2;
 
     /**
-     * A question of an agent that begins all of them alike, or of somebody else.
+     * Generates a random request.
      *
-     * @param beginning what comes first; not changed
-     * @param more tokens behind that
+     * @param prefix a shared prefix, possibly empty; not modified
+     * @param extraTokens the number of random tokens after the prefix
      */
-    static VirtualRequest draw(
+    static VirtualRequest random(
             String modelId,
             int blockCount,
-            int[] beginning,
-            int more,
-            int answer,
-            boolean must,
-            SeededRandom chance) {
-        int[] tokens = longer(beginning, beginning.length, more, chance);
-        return of(modelId, blockCount, tokens, answer, must, chance);
+            int[] prefix,
+            int extraTokens,
+            int maxTokens,
+            boolean mustSucceed,
+            SeededRandom random) {
+        int[] tokens = extend(prefix, prefix.length, extraTokens, random);
+        return of(modelId, blockCount, tokens, maxTokens, mustSucceed, random);
     }
 
-    /** Some of the tokens that were said, and others. */
-    static int[] longer(int[] said, int kept, int more, SeededRandom chance) {
-        int[] tokens = Arrays.copyOf(said, kept + more);
+    /** Returns the first {@code kept} tokens followed by random ones. */
+    static int[] extend(int[] history, int kept, int extraTokens, SeededRandom random) {
+        int[] tokens = Arrays.copyOf(history, kept + extraTokens);
         for (int i = kept; i < tokens.length; i++) {
-            tokens[i] = 1 + chance.below(ArithmeticStage.VOCABULARY - 1);
+            tokens[i] = 1 + random.below(ArithmeticStage.VOCABULARY_SIZE - 1);
         }
         return tokens;
     }
 
     /**
-     * What the same reader asks next: all that was said, or, where the chat was edited, a part of
-     * it, and some words more.
+     * The chat's next turn: the whole history, or a prefix of it if the chat was edited, plus new
+     * tokens.
      */
-    VirtualRequest next(int blockCount, int more, int answer, SeededRandom chance) {
-        int[] said =
+    VirtualRequest nextTurn(int blockCount, int extraTokens, int maxTokens, SeededRandom random) {
+        int[] history =
                 IntStream.concat(
                                 Arrays.stream(prompt),
                                 expected.stream().mapToInt(Integer::intValue))
                         .toArray();
-        boolean edited = chance.happens(EDITED);
-        int kept = edited ? (int) chance.between(1, said.length) : said.length;
-        int[] tokens = longer(said, kept, more, chance);
-        return of(modelId, blockCount, tokens, answer, false, chance);
+        boolean edited = random.happens(EDIT_PROBABILITY);
+        int kept = edited ? (int) random.between(1, history.length) : history.length;
+        int[] tokens = extend(history, kept, extraTokens, random);
+        return of(modelId, blockCount, tokens, maxTokens, false, random);
     }
 
     private static VirtualRequest of(
             String modelId,
             int blockCount,
             int[] tokens,
-            int answer,
-            boolean must,
-            SeededRandom chance) {
-        long seed = chance.below(Integer.MAX_VALUE);
+            int maxTokens,
+            boolean mustSucceed,
+            SeededRandom random) {
+        long seed = random.below(Integer.MAX_VALUE);
         List<Integer> expected = new ArrayList<>();
-        for (int token : ArithmeticStage.answer(blockCount, tokens, seed, answer)) {
+        for (int token : ArithmeticStage.expectedTokens(blockCount, tokens, seed, maxTokens)) {
             expected.add(token);
             if (token == 0) {
                 break;
             }
         }
         return new VirtualRequest(
-                modelId, seed, tokens, answer, Collections.unmodifiableList(expected), must);
+                modelId,
+                seed,
+                tokens,
+                maxTokens,
+                Collections.unmodifiableList(expected),
+                mustSucceed);
     }
 
-    /** KV positions it needs in every stage. */
+    /** The KV cache positions needed in every stage. */
     int positions() {
-        return prompt.length + mostTokens;
+        return prompt.length + maxTokens;
     }
 }

@@ -8,159 +8,161 @@ import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** The network between workers: who is linked with whom, and what is cut. */
+/** The simulated network between workers: its links and partitions. */
 final class VirtualRing {
-    /** How often a loose network delivers late or twice. */
-    private static final double LOOSE = 0.01;
+    /** The probability that an unreliable network delays or duplicates a message. */
+    private static final double REORDER_PROBABILITY = 0.01;
 
     private final World world;
-    private final MessageInterceptor carrier;
-    private final SeededRandom chance;
-    private final boolean loose;
+    private final MessageInterceptor interceptor;
+    private final SeededRandom random;
+    private final boolean unreliable;
     private final Map<String, VirtualLink> links = new LinkedHashMap<>();
 
-    /** Pairs that are cut one way, and how often. */
+    /** The number of active one-way cuts, by link key. */
     private final SortedMap<String, Integer> cuts = new TreeMap<>();
 
-    VirtualRing(World world, MessageInterceptor carrier, SeededRandom chance) {
+    VirtualRing(World world, MessageInterceptor interceptor, SeededRandom random) {
         this.world = world;
-        this.carrier = carrier;
-        this.chance = chance;
-        this.loose = chance.happens(0.5);
+        this.interceptor = interceptor;
+        this.random = random;
+        this.unreliable = random.happens(0.5);
     }
 
     /**
-     * Sends a message to a worker by its id, whoever that may be by now.
+     * Sends a message to the worker that currently has this id.
      *
-     * @param firstBlock of the stage that it is for
+     * @param firstBlock the first block of the receiving stage
      */
     void send(VirtualWorker from, String toId, int firstBlock, StageMessage message) {
-        StageMessage carried = carrier.carry(message);
+        StageMessage intercepted = interceptor.intercept(message);
         VirtualWorker to = world.worker(toId);
-        if (carried == null) {
+        if (intercepted == null) {
             return;
         }
         if (to == null) {
-            world.agenda().after(1 + chance.below(100), () -> lost(from, toId, "it is not found"));
+            world.scheduler()
+                    .after(
+                            1 + random.below(100),
+                            () -> deliverPeerLost(from, toId, "it is not found"));
         } else {
-            link(from, to).send(new AddressedMessage(carried, firstBlock));
+            link(from, to).send(new AddressedMessage(intercepted, firstBlock));
         }
     }
 
     private VirtualLink link(VirtualWorker from, VirtualWorker to) {
         return links.computeIfAbsent(
-                name(from, to), _ -> new VirtualLink(from, to, this, chance.split()));
+                linkKey(from, to), _ -> new VirtualLink(from, to, this, random.split()));
     }
 
-    private static String name(VirtualWorker from, VirtualWorker to) {
+    private static String linkKey(VirtualWorker from, VirtualWorker to) {
         return from.id + ">" + to.id;
     }
 
-    /** Tells a worker that its link with another broke. */
-    void tell(VirtualWorker whom, VirtualWorker lost, String why) {
-        world.agenda().after(chance.below(20), () -> lost(whom, lost.id, why));
+    /** Notifies a worker that its link to another worker broke. */
+    void notifyPeerLost(VirtualWorker worker, VirtualWorker lost, String reason) {
+        world.scheduler().after(random.below(20), () -> deliverPeerLost(worker, lost.id, reason));
     }
 
-    private static void lost(VirtualWorker whom, String lostId, String why) {
-        if (whom.up()) {
-            whom.whenAwake(() -> whom.ring().peerLost(lostId, why));
+    private static void deliverPeerLost(VirtualWorker worker, String lostId, String reason) {
+        if (worker.isUp()) {
+            worker.runWhenUnpaused(() -> worker.directory().onPeerLost(lostId, reason));
         }
     }
 
-    /** Whether what one sends does not reach the other now. */
-    boolean cut(VirtualWorker from, VirtualWorker to) {
-        return from.apart() != to.apart() || cuts.containsKey(name(from, to));
+    /** Whether messages in this direction are currently blocked. */
+    boolean isCut(VirtualWorker from, VirtualWorker to) {
+        return from.partitionMask() != to.partitionMask() || cuts.containsKey(linkKey(from, to));
     }
 
     /** Cuts one direction between two workers. */
     void cutOneWay(VirtualWorker from, VirtualWorker to) {
-        cuts.merge(name(from, to), 1, Integer::sum);
-        around(from, to).forEach(VirtualLink::silent);
+        cuts.merge(linkKey(from, to), 1, Integer::sum);
+        linksBetween(from, to).forEach(VirtualLink::startSilenceTimer);
     }
 
-    /** Undoes it. */
+    /** Reverts one {@link #cutOneWay}. */
     void healOneWay(VirtualWorker from, VirtualWorker to) {
-        cuts.computeIfPresent(name(from, to), (_, count) -> count > 1 ? count - 1 : null);
-        around(from, to).forEach(VirtualLink::healed);
+        cuts.computeIfPresent(linkKey(from, to), (_, count) -> count > 1 ? count - 1 : null);
+        linksBetween(from, to).forEach(VirtualLink::onHealed);
     }
 
-    private List<VirtualLink> around(VirtualWorker from, VirtualWorker to) {
+    private List<VirtualLink> linksBetween(VirtualWorker from, VirtualWorker to) {
         return List.of(link(from, to), link(to, from));
     }
 
-    /** Breaks the connections between two workers that are both well. */
+    /** Breaks the connections between two healthy workers. */
     void reset(VirtualWorker from, VirtualWorker to) {
-        around(from, to).forEach(VirtualLink::reset);
+        linksBetween(from, to).forEach(VirtualLink::reset);
     }
 
-    /** Who is apart from whom has changed. */
-    void parted() {
+    void onPartitionsChanged() {
         for (VirtualLink link : List.copyOf(links.values())) {
-            if (cut(link.from, link.to)) {
-                link.silent();
+            if (isCut(link.from, link.to)) {
+                link.startSilenceTimer();
             } else {
-                link.healed();
+                link.onHealed();
             }
         }
     }
 
-    /** A worker was stopped. */
-    void fellAsleep(VirtualWorker worker) {
-        links.values().stream().filter(l -> touches(l, worker)).forEach(VirtualLink::silent);
+    void onPaused(VirtualWorker worker) {
+        links.values().stream()
+                .filter(l -> touches(l, worker))
+                .forEach(VirtualLink::startSilenceTimer);
     }
 
-    /** A worker goes on. */
-    void woke(VirtualWorker worker) {
+    void onResumed(VirtualWorker worker) {
         links.values().stream().filter(l -> l.to == worker).toList().forEach(VirtualLink::deliver);
     }
 
     /**
-     * A worker died.
+     * Breaks a dead worker's links.
      *
-     * @param closing whether its connections are closed, or fall silent
+     * @param closesConnections whether its connections are closed rather than going silent
      */
-    void died(VirtualWorker worker, boolean closing) {
+    void onWorkerDied(VirtualWorker worker, boolean closesConnections) {
         for (VirtualLink link : List.copyOf(links.values())) {
             if (link.from == worker) {
-                link.forgot();
+                link.resetSenderState();
             }
             if (touches(link, worker)) {
-                link.ended(
-                        closing
-                                ? chance.between(1, 100)
-                                : VirtualLink.SILENCE_MILLIS - chance.below(5000));
+                link.onPeerDied(
+                        closesConnections
+                                ? random.between(1, 100)
+                                : VirtualLink.SILENCE_TIMEOUT_MILLIS - random.below(5000));
             }
         }
     }
 
-    /** A worker will not come back. */
+    /** Removes the links of a worker that has left permanently. */
     void forget(VirtualWorker worker) {
-        links.values().removeIf(link -> touches(link, worker) && !link.open());
+        links.values().removeIf(link -> touches(link, worker) && !link.isOpen());
     }
 
     private static boolean touches(VirtualLink link, VirtualWorker worker) {
         return link.from == worker || link.to == worker;
     }
 
-    /** The most messages that wait at an end of a link. */
-    int mostWaiting() {
-        return links.values().stream().mapToInt(VirtualLink::waiting).max().orElse(0);
+    /** The length of the longest queue at any end of a link. */
+    int maxQueued() {
+        return links.values().stream().mapToInt(VirtualLink::maxQueued).max().orElse(0);
     }
 
-    /** Whether this message comes late, or twice. */
-    boolean loose(SeededRandom of) {
-        return loose && of.happens(LOOSE);
+    /** Decides whether to delay or duplicate one message. */
+    boolean shouldReorder(SeededRandom source) {
+        return unreliable && source.happens(REORDER_PROBABILITY);
     }
 
     long nowMillis() {
         return world.nowMillis();
     }
 
-    void at(long millis, Runnable what) {
-        world.agenda().at(millis, what);
+    void at(long millis, Runnable action) {
+        world.scheduler().at(millis, action);
     }
 
-    void after(long millis, Runnable what) {
-        world.agenda().after(millis, what);
+    void after(long millis, Runnable action) {
+        world.scheduler().after(millis, action);
     }
 }

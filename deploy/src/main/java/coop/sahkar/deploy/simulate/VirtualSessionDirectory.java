@@ -32,13 +32,13 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A worker's end of the ring: which of its stages a session's messages go to. The rules are those
- * of the worker's {@code SessionDirectory}, without signatures and without liars.
+ * Routes each session's ring messages to the right stage of a simulated worker. Follows the rules
+ * of the real worker's {@code SessionDirectory}, without signatures or malicious peers.
  */
 final class VirtualSessionDirectory {
     private final VirtualWorker worker;
     private final VirtualRing ring;
-    private final Map<SessionId, List<Binding>> places = new LinkedHashMap<>();
+    private final Map<SessionId, List<Binding>> bindings = new LinkedHashMap<>();
 
     private record Binding(int epoch, Span span, VirtualStage stage) {}
 
@@ -47,105 +47,104 @@ final class VirtualSessionDirectory {
         this.ring = ring;
     }
 
-    /** Sends what a stage here has to say. */
+    /** Sends a message from a local stage. */
     void send(RouteStage to, StageMessage message) {
         if (message instanceof Close close) {
-            int told = to.span().first();
-            drop(close.session(), p -> p.span.end() == told && p.epoch <= close.epoch());
+            int receiverBlock = to.span().first();
+            drop(close.session(), p -> p.span.end() == receiverBlock && p.epoch <= close.epoch());
         }
         ring.send(worker, to.workerId(), to.span().first(), message);
     }
 
-    /** The session is over at its head here, unless a later epoch has begun. */
+    /** Removes a session's head binding, unless a later epoch has started. */
     void forget(SessionId session, int epoch) {
-        drop(session, place -> place.span.isHead() && place.epoch <= epoch);
+        drop(session, binding -> binding.span.isHead() && binding.epoch <= epoch);
     }
 
-    private void drop(SessionId session, Predicate<Binding> gone) {
-        places.computeIfPresent(
+    private void drop(SessionId session, Predicate<Binding> shouldDrop) {
+        bindings.computeIfPresent(
                 session,
                 (_, known) -> {
-                    List<Binding> left = known.stream().filter(gone.negate()).toList();
-                    return left.isEmpty() ? null : left;
+                    List<Binding> remaining = known.stream().filter(shouldDrop.negate()).toList();
+                    return remaining.isEmpty() ? null : remaining;
                 });
     }
 
-    /** A stage is gone, and its sessions with it. */
-    void removed(VirtualStage stage) {
-        List.copyOf(places.keySet()).forEach(id -> drop(id, place -> place.stage == stage));
+    /** Removes all sessions of a stage. */
+    void onStageRemoved(VirtualStage stage) {
+        List.copyOf(bindings.keySet()).forEach(id -> drop(id, binding -> binding.stage == stage));
     }
 
-    /** Everything is gone. */
     void clear() {
-        places.clear();
+        bindings.clear();
     }
 
-    /** A link with another worker broke. */
-    void peerLost(String workerId, String why) {
-        worker.stages().forEach(stage -> stage.peerLost(workerId, why));
+    /** Notifies all stages that the link to another worker broke. */
+    void onPeerLost(String workerId, String reason) {
+        worker.stages().forEach(stage -> stage.onPeerLost(workerId, reason));
     }
 
-    /** Enters a session whose route begins here; what is wrong with that otherwise. */
+    /** Registers a session whose route starts here; returns the problem if it is rejected. */
     Optional<Problem> admitHead(Ticket ticket) {
-        return enter(ticket, 0);
+        return bind(ticket, 0);
     }
 
-    /** The stage that a session's head is here in this epoch. */
+    /** The local stage that is the session's head in this epoch, or null. */
     @Nullable VirtualStage find(SessionId session, int epoch) {
         return find(session, epoch, 0);
     }
 
     private @Nullable VirtualStage find(SessionId session, int epoch, int firstBlock) {
-        return places.getOrDefault(session, List.of()).stream()
-                .filter(place -> place.epoch == epoch && place.span.first() == firstBlock)
+        return bindings.getOrDefault(session, List.of()).stream()
+                .filter(binding -> binding.epoch == epoch && binding.span.first() == firstBlock)
                 .map(Binding::stage)
                 .findFirst()
                 .orElse(null);
     }
 
-    private Optional<Problem> enter(Ticket ticket, int index) {
+    private Optional<Problem> bind(Ticket ticket, int index) {
         VirtualStage stage = stage(ticket, index);
         if (stage == null) {
-            return Optional.of(notHere());
+            return Optional.of(notServed());
         }
-        List<Binding> known = places.getOrDefault(ticket.session(), List.of());
+        List<Binding> known = bindings.getOrDefault(ticket.session(), List.of());
         int newest = known.stream().mapToInt(Binding::epoch).max().orElse(0);
         Span span = ticket.stages().get(index).span();
-        boolean again = find(ticket.session(), ticket.epoch(), span.first()) != null;
-        if (newest > ticket.epoch() || again) {
-            return index > 0 && again
+        boolean alreadyBound = find(ticket.session(), ticket.epoch(), span.first()) != null;
+        if (newest > ticket.epoch() || alreadyBound) {
+            return index > 0 && alreadyBound
                     ? Optional.empty()
                     : Optional.of(
                             Problem.of(
                                     Problem.Kind.UNAUTHORIZED,
                                     "The session runs in epoch " + newest + " already."));
         }
-        List<Binding> now = new ArrayList<>();
-        now.add(new Binding(ticket.epoch(), span, stage));
-        for (Binding place : known) {
-            if (place.span.first() != span.first() && has(ticket, place.span)) {
-                now.add(place);
-            } else if (now.stream().noneMatch(other -> other.stage == place.stage)) {
-                var _ = place.stage.offer(new Close(ticket.session(), place.epoch));
+        List<Binding> updated = new ArrayList<>();
+        updated.add(new Binding(ticket.epoch(), span, stage));
+        for (Binding binding : known) {
+            if (binding.span.first() != span.first() && servesSpanIn(ticket, binding.span)) {
+                updated.add(binding);
+            } else if (updated.stream().noneMatch(other -> other.stage == binding.stage)) {
+                var _ = binding.stage.offer(new Close(ticket.session(), binding.epoch));
             }
         }
-        places.put(ticket.session(), now);
+        bindings.put(ticket.session(), updated);
         return Optional.empty();
     }
 
-    private boolean has(Ticket ticket, Span span) {
+    private boolean servesSpanIn(Ticket ticket, Span span) {
         return ticket.stages().stream()
                 .anyMatch(s -> s.workerId().equals(worker.id) && s.span().equals(span));
     }
 
     private @Nullable VirtualStage stage(Ticket ticket, int index) {
-        RouteStage place = ticket.stages().get(index);
-        return place.workerId().equals(worker.id)
-                ? worker.stage(new ShardKey(ticket.modelId(), place.span()))
+        RouteStage routeStage = ticket.stages().get(index);
+        return routeStage.workerId().equals(worker.id)
+                ? worker.stage(new ShardKey(ticket.modelId(), routeStage.span()))
                 : null;
     }
 
-    private Problem notHere() {
+    private Problem notServed() {
         return Problem.of(
                 Problem.Kind.MODEL_INCOMPLETE,
                 "Worker %s does not serve these blocks now; ask for a new route."
@@ -153,48 +152,48 @@ final class VirtualSessionDirectory {
     }
 
     /**
-     * Takes a message from another worker.
+     * Receives a message from another worker.
      *
-     * @return what of it no stage had room for; null when all is taken
+     * @return the part that did not fit into a stage's mailbox; null if all was accepted
      */
-    @Nullable AddressedMessage take(AddressedMessage addressed) {
+    @Nullable AddressedMessage receive(AddressedMessage addressed) {
         int block = addressed.firstBlock();
-        StageMessage left = take(addressed.message(), block);
-        return left == null ? null : new AddressedMessage(left, block);
+        StageMessage rejected = receive(addressed.message(), block);
+        return rejected == null ? null : new AddressedMessage(rejected, block);
     }
 
-    private @Nullable StageMessage take(StageMessage message, int block) {
+    private @Nullable StageMessage receive(StageMessage message, int block) {
         return switch (message) {
             case Open open -> open(open);
             case Probe probe -> probe(probe);
             case Frames(List<Frame> frames) -> {
-                List<Frame> left =
-                        spread(frames, f -> find(f.session(), f.epoch(), block), Frames::new);
-                yield left.isEmpty() ? null : new Frames(left);
+                List<Frame> rejected =
+                        dispatch(frames, f -> find(f.session(), f.epoch(), block), Frames::new);
+                yield rejected.isEmpty() ? null : new Frames(rejected);
             }
             case Tokens(List<Token> tokens) -> {
-                List<Token> left =
-                        spread(tokens, t -> find(t.session(), t.epoch(), block), Tokens::new);
-                yield left.isEmpty() ? null : new Tokens(left);
+                List<Token> rejected =
+                        dispatch(tokens, t -> find(t.session(), t.epoch(), block), Tokens::new);
+                yield rejected.isEmpty() ? null : new Tokens(rejected);
             }
-            case Progress m -> pass(m, m.session(), m.epoch(), block);
-            case ResendRequest m -> pass(m, m.session(), m.epoch(), block);
-            case Failed m -> pass(m, m.session(), m.epoch(), block);
-            case Leaving m -> pass(m, m.session(), m.epoch(), block);
-            case ProbeResponse m -> pass(m, m.session(), m.epoch(), block);
-            case KvChunk m -> pass(m, m.session(), m.epoch(), block);
-            case KvRequest wanted -> kvWanted(wanted);
+            case Progress m -> deliver(m, m.session(), m.epoch(), block);
+            case ResendRequest m -> deliver(m, m.session(), m.epoch(), block);
+            case Failed m -> deliver(m, m.session(), m.epoch(), block);
+            case Leaving m -> deliver(m, m.session(), m.epoch(), block);
+            case ProbeResponse m -> deliver(m, m.session(), m.epoch(), block);
+            case KvChunk m -> deliver(m, m.session(), m.epoch(), block);
+            case KvRequest wanted -> onKvWanted(wanted);
             case Close m -> {
-                StageMessage left = pass(m, m.session(), m.epoch(), block);
-                if (left == null) {
+                StageMessage rejected = deliver(m, m.session(), m.epoch(), block);
+                if (rejected == null) {
                     drop(m.session(), p -> p.span.first() == block && p.epoch <= m.epoch());
                 }
-                yield left;
+                yield rejected;
             }
         };
     }
 
-    private @Nullable StageMessage pass(
+    private @Nullable StageMessage deliver(
             StageMessage message, SessionId session, int epoch, int block) {
         VirtualStage stage = find(session, epoch, block);
         return stage == null || stage.offer(message) ? null : message;
@@ -202,31 +201,31 @@ final class VirtualSessionDirectory {
 
     private @Nullable StageMessage open(Open open) {
         Ticket ticket = open.ticket().ticket();
-        Optional<Problem> denied = enter(ticket, open.stage());
+        Optional<Problem> denied = bind(ticket, open.stage());
         if (denied.isPresent()) {
             refuse(ticket, denied.get());
             return null;
         }
         int block = ticket.stages().get(open.stage()).span().first();
-        return pass(open, ticket.session(), ticket.epoch(), block);
+        return deliver(open, ticket.session(), ticket.epoch(), block);
     }
 
     private @Nullable StageMessage probe(Probe probe) {
         Ticket ticket = probe.ticket().ticket();
         VirtualStage stage = stage(ticket, probe.stage());
         if (stage == null) {
-            refuse(ticket, notHere());
+            refuse(ticket, notServed());
             return null;
         }
         return stage.offer(probe) ? null : probe;
     }
 
-    private @Nullable StageMessage kvWanted(KvRequest wanted) {
+    private @Nullable StageMessage onKvWanted(KvRequest wanted) {
         Ticket ticket = wanted.ticket().ticket();
-        RouteStage heir = ticket.stages().get(wanted.stage());
-        VirtualStage stage = worker.stage(new ShardKey(ticket.modelId(), heir.span()));
+        RouteStage successor = ticket.stages().get(wanted.stage());
+        VirtualStage stage = worker.stage(new ShardKey(ticket.modelId(), successor.span()));
         if (stage == null) {
-            send(heir, KvChunk.none(ticket.session(), ticket.epoch(), worker.id));
+            send(successor, KvChunk.none(ticket.session(), ticket.epoch(), worker.id));
             return null;
         }
         return stage.offer(wanted) ? null : wanted;
@@ -236,24 +235,24 @@ final class VirtualSessionDirectory {
         send(ticket.head(), new Failed(ticket.session(), ticket.epoch(), problem, worker.id));
     }
 
-    /** Gives each stage its part; what nobody has room for is left. */
-    private static <T> List<T> spread(
-            List<T> all,
+    /** Offers each stage its items, and returns those that did not fit into a mailbox. */
+    private static <T> List<T> dispatch(
+            List<T> items,
             Function<T, @Nullable VirtualStage> receiver,
-            Function<List<T>, StageMessage> message) {
+            Function<List<T>, StageMessage> toMessage) {
         Map<VirtualStage, List<T>> parts = new LinkedHashMap<>();
-        for (T one : all) {
-            VirtualStage stage = receiver.apply(one);
+        for (T item : items) {
+            VirtualStage stage = receiver.apply(item);
             if (stage != null) {
-                parts.computeIfAbsent(stage, _ -> new ArrayList<>()).add(one);
+                parts.computeIfAbsent(stage, _ -> new ArrayList<>()).add(item);
             }
         }
-        List<T> left = new ArrayList<>();
+        List<T> rejected = new ArrayList<>();
         parts.forEach((stage, part) -> {
-            if (!stage.offer(message.apply(part))) {
-                left.addAll(part);
+            if (!stage.offer(toMessage.apply(part))) {
+                rejected.addAll(part);
             }
         });
-        return left;
+        return rejected;
     }
 }

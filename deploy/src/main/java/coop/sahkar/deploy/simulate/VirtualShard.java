@@ -14,10 +14,10 @@ final class VirtualShard {
     final long memoryBytes;
     final long weightBytes;
 
-    /** What one token takes in it. */
+    /** The time to decode one token in this shard. */
     final int decodeMicros;
 
-    /** What computes it while it serves or drains. */
+    /** The stage that runs the shard while it serves or drains. */
     @Nullable VirtualStage stage;
 
     ShardPhase phase = ShardPhase.FETCHING;
@@ -31,17 +31,15 @@ final class VirtualShard {
         this.decodeMicros = decodeMicros;
     }
 
-    /** For the trace. */
-    String named() {
+    String displayName() {
         return key.modelId().substring(0, key.modelId().indexOf('@')) + " " + key.span();
     }
 
-    boolean serving() {
+    boolean isServing() {
         return phase == ShardPhase.SERVING;
     }
 
-    /** Whether it is on its way to serve. */
-    boolean coming() {
+    boolean isStarting() {
         return switch (phase) {
             case FETCHING, FETCHED, LOADING, LOADED -> true;
             case SERVING, DRAINING, DRAINED, FAILED -> false;
@@ -58,14 +56,14 @@ final class VirtualShard {
                 key.modelId(),
                 key.span(),
                 reportedPhase(),
-                coming() ? 0 : weightBytes,
+                isStarting() ? 0 : weightBytes,
                 weightBytes,
                 phase == ShardPhase.FAILED ? "the fetch broke off" : "",
                 kvCells,
                 stats == null ? 0 : stats.kvReserved(),
                 stats == null ? 0 : stats.sessions(),
                 stats == null ? 0 : stats.queuedRows(),
-                serving() ? decodeMicros : 0,
+                isServing() ? decodeMicros : 0,
                 0,
                 ShardStatus.TokenTimings.UNKNOWN);
     }

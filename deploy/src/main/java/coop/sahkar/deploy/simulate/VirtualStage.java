@@ -15,24 +15,24 @@ import coop.sahkar.worker.simulate.LetterVocabulary;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A shard that serves: the production engine over a model made of arithmetic, on a processor that
- * takes its time. While a batch is computed, what comes waits in the mailbox.
+ * A serving shard: the production engine over a fake arithmetic model, with simulated compute time.
+ * Messages that arrive during a batch wait in the mailbox.
  */
 final class VirtualStage {
-    private static final int MOST_ROWS = 128;
-    private static final int MOST_SEQUENCES = 64;
+    private static final int MAX_ROWS = 128;
+    private static final int MAX_SEQUENCES = 64;
     private static final long NANOS_PER_MILLI = TimeUnit.MILLISECONDS.toNanos(1);
 
-    /** So many rows of a prompt take as long as one token again. */
-    private static final int ROWS_FOR_ONE = 16;
+    /** This many prompt rows add the time of decoding one token. */
+    private static final int ROWS_PER_DECODE_TIME = 16;
 
     private final VirtualWorker worker;
     private final VirtualShard shard;
     private final World world;
     private final ArithmeticStage model;
     private final SteppedEngine engine;
-    private boolean computes;
-    private long lookMillis = Long.MAX_VALUE;
+    private boolean computing;
+    private long nextWakeUpMillis = Long.MAX_VALUE;
     private boolean closed;
 
     VirtualStage(VirtualWorker worker, VirtualShard shard, World world) {
@@ -46,31 +46,31 @@ final class VirtualStage {
                                 shard.key.span(),
                                 manifest.blockCount(),
                                 shard.kvCells,
-                                MOST_SEQUENCES,
-                                MOST_ROWS),
+                                MAX_SEQUENCES,
+                                MAX_ROWS),
                         manifest.architecture().equals(SimulatedModels.HYBRID));
         this.engine =
                 new SteppedEngine(
                         new LoadedStage(model, new LetterVocabulary()),
-                        (to, message) -> worker.ring().send(to, message),
+                        (to, message) -> worker.directory().send(to, message),
                         world.scenario().engineLimits(),
-                        worker.logs(),
+                        worker.logStorage(),
                         BatchPolicy.DEFAULT,
                         rerouting(),
                         world::nowNanos);
     }
 
     private RouteProvider rerouting() {
-        return (newest, lost, why, answer) ->
+        return (newest, lost, reason, callback) ->
                 new VirtualRepairCall(
                                 worker,
                                 newest,
                                 lost,
                                 (RerouteResult reroute) -> {
-                                    answer.accept(reroute);
-                                    turn();
+                                    callback.accept(reroute);
+                                    step();
                                 })
-                        .askNext();
+                        .tryNextCoordinator();
     }
 
     VirtualShard shard() {
@@ -86,102 +86,103 @@ final class VirtualStage {
     }
 
     boolean offer(StageMessage message) {
-        boolean taken = engine.offer(message);
-        turn();
-        return taken;
+        boolean accepted = engine.offer(message);
+        step();
+        return accepted;
     }
 
     boolean start(GenerationStart start) {
-        boolean taken = engine.start(start);
-        turn();
-        return taken;
+        boolean accepted = engine.start(start);
+        step();
+        return accepted;
     }
 
     void cancel(SessionId session, int epoch) {
         engine.cancel(session, epoch);
-        turn();
+        step();
     }
 
-    void peerLost(String workerId, String why) {
-        engine.peerLost(workerId, why);
-        turn();
+    void onPeerLost(String workerId, String reason) {
+        engine.onPeerLost(workerId, reason);
+        step();
     }
 
-    /** Has its sessions led elsewhere, where there is anywhere. */
+    /** Migrates the sessions to other workers where possible. */
     void leave() {
         engine.leave();
-        turn();
+        step();
     }
 
     void drain() {
         engine.drain();
-        turn();
+        step();
     }
 
-    /** Ends in order: whoever still has a session here hears of it. */
+    /** Closes gracefully and notifies the remaining sessions. */
     void close() {
         engine.close(
                 Problem.of(Problem.Kind.WORKER_LOST, "The worker has stopped serving. Try again."));
-        vanish();
+        crash();
     }
 
-    /** Ends without a word. */
-    void vanish() {
-        world.tally().stage(engine.stats());
+    /** Stops without notifying any session. */
+    void crash() {
+        world.stats().addStageStats(engine.stats());
         closed = true;
-        worker.ring().removed(this);
+        worker.directory().onStageRemoved(this);
     }
 
-    private void turn() {
-        if (closed || computes || worker.asleep()) {
+    private void step() {
+        if (closed || computing || worker.isPaused()) {
             return;
         }
-        boolean ready = engine.take();
-        world.invariants().sessions(worker.id, this);
+        boolean ready = engine.processMailbox();
+        world.invariants().checkSessions(worker.id, this);
         if (ready) {
-            computes = true;
+            computing = true;
             long millis = batchMillis();
-            worker.later(millis, () -> computed(millis));
+            worker.schedule(millis, () -> onBatchDone(millis));
             return;
         }
-        if (engine.idle()) {
-            worker.rests(shard);
+        if (engine.isIdle()) {
+            worker.onShardIdle(shard);
         }
-        long nanos = engine.idle() ? engine.idleNanos() : 0;
+        long nanos = engine.isIdle() ? engine.idleNanos() : 0;
         if (nanos < Long.MAX_VALUE) {
-            lookWithin(Math.max(SteppedEngine.TICK_MILLIS, nanos / NANOS_PER_MILLI + 1));
+            wakeUpWithin(Math.max(SteppedEngine.TICK_MILLIS, nanos / NANOS_PER_MILLI + 1));
         }
     }
 
-    /** Has it look at the time by then. */
-    private void lookWithin(long millis) {
-        long at = world.nowMillis() + millis;
-        if (at >= lookMillis) {
+    /** Schedules an engine step no later than {@code millis} from now. */
+    private void wakeUpWithin(long millis) {
+        long dueMillis = world.nowMillis() + millis;
+        if (dueMillis >= nextWakeUpMillis) {
             return;
         }
-        lookMillis = at;
-        worker.later(
+        nextWakeUpMillis = dueMillis;
+        worker.schedule(
                 millis,
                 () -> {
-                    if (lookMillis == at) {
-                        lookMillis = Long.MAX_VALUE;
-                        turn();
+                    if (nextWakeUpMillis == dueMillis) {
+                        nextWakeUpMillis = Long.MAX_VALUE;
+                        step();
                     }
                 });
     }
 
     private long batchMillis() {
-        int rows = Math.min(MOST_ROWS, engine.waitingRows());
-        double micros = shard.decodeMicros * worker.slowness() * (1 + (double) rows / ROWS_FOR_ONE);
+        int rows = Math.min(MAX_ROWS, engine.waitingRows());
+        double micros =
+                shard.decodeMicros * worker.slowness() * (1 + (double) rows / ROWS_PER_DECODE_TIME);
         return Math.max(1, Math.round(micros / 1000));
     }
 
-    private void computed(long millis) {
+    private void onBatchDone(long millis) {
         if (!closed) {
-            computes = false;
+            computing = false;
             engine.compute(TimeUnit.MILLISECONDS.toNanos(millis));
-            world.invariants().sessions(worker.id, this);
-            turn();
+            world.invariants().checkSessions(worker.id, this);
+            step();
         }
     }
 }

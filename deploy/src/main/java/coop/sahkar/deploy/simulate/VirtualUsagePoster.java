@@ -9,39 +9,39 @@ import coop.sahkar.governance.ledger.UsageBatch;
 import java.util.Optional;
 
 /**
- * What a coordinator counts on its way into the log. Some proposals are lost, some come late or
- * twice, some are applied and nobody hears of it; what a coordinator that dies had not posted is
- * gone, but for what was on its way.
+ * Posts a simulated coordinator's usage to the log. Proposals may be lost, delayed or duplicated,
+ * or applied without an acknowledgement. When a coordinator dies, its unposted usage is lost,
+ * except for batches in flight.
  */
 final class VirtualUsagePoster {
-    private static final int MOST_LATE_MILLIS = 20_000;
-    private static final int FATES = 20;
+    private static final int MAX_DELAY_MILLIS = 20_000;
+    private static final int FAULT_ONE_IN = 20;
 
-    /** Batches of one round, more than can wait. */
-    private static final int MOST_BATCHES = 32;
+    /** The limit for the final flush; more than can be pending. */
+    private static final int MAX_BATCHES = 32;
 
     private final String coordinator;
     private final World world;
     private final VirtualLog.Replica log;
-    private final SeededRandom chance;
-    private UsageBuffer book;
+    private final SeededRandom random;
+    private UsageBuffer usage;
     private long run;
     private int boot;
 
     VirtualUsagePoster(
-            String coordinator, World world, VirtualLog.Replica log, SeededRandom chance) {
+            String coordinator, World world, VirtualLog.Replica log, SeededRandom random) {
         this.coordinator = coordinator;
         this.world = world;
         this.log = log;
-        this.chance = chance;
-        this.book = new UsageBuffer(coordinator, run);
+        this.random = random;
+        this.usage = new UsageBuffer(coordinator, run);
     }
 
     void start() {
-        run = chance.bits();
-        book = new UsageBuffer(coordinator, run);
+        run = random.nextLong();
+        usage = new UsageBuffer(coordinator, run);
         boot++;
-        look(boot);
+        tick(boot);
     }
 
     void stop() {
@@ -49,75 +49,75 @@ final class VirtualUsagePoster {
     }
 
     void record(UsageEvent use) {
-        world.invariants().books().used(coordinator, run, use);
-        book.record(use);
+        world.invariants().ledgerChecker().onUsage(coordinator, run, use);
+        usage.record(use);
     }
 
-    private void look(int atBoot) {
+    private void tick(int atBoot) {
         if (boot != atBoot) {
             return;
         }
         try {
-            Optional<UsageBatch> batch = book.next(last(), world.nowMillis());
+            Optional<UsageBatch> batch = usage.nextBatch(lastSequence(), world.nowMillis());
             batch.ifPresent(this::propose);
         } catch (LogUnavailableException e) {
-            world.trace().say(coordinator, "cannot post what it counted: " + e.getMessage());
+            world.trace().log(coordinator, "cannot post what it counted: " + e.getMessage());
         }
-        world.agenda().after(world.policy().ledger().usageIntervalMillis(), () -> look(atBoot));
+        world.scheduler().after(world.policy().ledger().usageIntervalMillis(), () -> tick(atBoot));
     }
 
     private void propose(UsageBatch batch) {
-        switch (chance.below(FATES)) {
-            case 0 -> {} // lost on the way
-            case 1 -> log.propose(new PostUsage(batch)); // the answer is lost
-            case 2 -> later(batch);
+        switch (random.below(FAULT_ONE_IN)) {
+            case 0 -> {} // the proposal is lost
+            case 1 -> log.propose(new PostUsage(batch)); // the acknowledgement is lost
+            case 2 -> proposeLater(batch);
             case 3 -> {
-                later(batch);
-                settled(log.propose(new PostUsage(batch)));
+                proposeLater(batch);
+                onResult(log.propose(new PostUsage(batch)));
             }
-            default -> settled(log.propose(new PostUsage(batch)));
+            default -> onResult(log.propose(new PostUsage(batch)));
         }
     }
 
-    private void later(UsageBatch batch) {
-        world.agenda()
+    private void proposeLater(UsageBatch batch) {
+        world.scheduler()
                 .after(
-                        1 + chance.below(MOST_LATE_MILLIS),
+                        1 + random.below(MAX_DELAY_MILLIS),
                         () -> {
-                            VirtualCoordinator through = world.anyCoordinator(chance);
+                            VirtualCoordinator proposer = world.anyCoordinator(random);
                             try {
-                                if (through != null) {
-                                    through.log().propose(new PostUsage(batch));
+                                if (proposer != null) {
+                                    proposer.log().propose(new PostUsage(batch));
                                 }
                             } catch (LogUnavailableException e) {
-                                world.trace().say(coordinator, "is not heard any more");
+                                world.trace().log(coordinator, "is not heard any more");
                             }
                         });
     }
 
-    private void settled(Optional<Refusal> refusal) {
+    private void onResult(Optional<Refusal> refusal) {
         if (refusal.isEmpty()) {
-            book.done();
+            usage.onBatchDone();
         } else if (refusal.get().reason() == Refusal.Reason.STALE) {
-            book.outOfTurn(last());
+            usage.onSequenceConflict(lastSequence());
         } else {
             throw new InvariantViolation("a usage batch is refused: " + refusal.get().message());
         }
     }
 
-    private long last() {
+    private long lastSequence() {
         return log.state().ledger().lastSequence(coordinator);
     }
 
-    /** The world has healed: all that was counted must get into the ledger. */
-    void settle() {
-        for (int i = 0; i < MOST_BATCHES; i++) {
-            Optional<UsageBatch> batch = book.next(last(), world.nowMillis());
+    /** Posts all remaining usage after the world has healed, and checks the ledger. */
+    void flushAndCheck() {
+        for (int i = 0; i < MAX_BATCHES; i++) {
+            Optional<UsageBatch> batch = usage.nextBatch(lastSequence(), world.nowMillis());
             if (batch.isEmpty()) {
-                world.invariants().books().settled(coordinator, run);
+                world.invariants().ledgerChecker().checkFullyPosted(coordinator, run);
                 return;
             }
-            settled(log.propose(new PostUsage(batch.get())));
+            onResult(log.propose(new PostUsage(batch.get())));
         }
         throw new InvariantViolation(coordinator + " has batches that do not end");
     }

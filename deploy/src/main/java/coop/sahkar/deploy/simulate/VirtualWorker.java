@@ -24,8 +24,8 @@ import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A worker: the production reconciler over a disk that takes time. What it is doing when it is
- * stopped goes on when it is woken; what it knew when it died is gone, but for its disk.
+ * A simulated worker: the production reconciler over a disk with simulated latency. Work that is
+ * pending when it is paused continues when it resumes. Only its disk survives a crash.
  */
 final class VirtualWorker {
     private static final int LOG_PAGE_BYTES = 256;
@@ -38,46 +38,50 @@ final class VirtualWorker {
     final String id;
     final Hardware hardware;
 
-    /** Whether it can be several stages of a route. */
-    final boolean severalStages;
+    /** Whether it can be several stages of one route. */
+    final boolean supportsMultipleStages;
 
     private final World world;
-    private final SeededRandom chance;
+    private final SeededRandom random;
     private final VirtualControl control;
     private final SortedMap<ShardKey, VirtualShard> shards = new TreeMap<>();
     private final SortedSet<ShardKey> onDisk = new TreeSet<>();
-    private final VirtualSessionDirectory ring;
+    private final VirtualSessionDirectory directory;
     private SimulatedDisk disk;
     private long diskFreeMillis;
     private final Deque<Runnable> postponed = new ArrayDeque<>();
-    private DesiredState desired = DesiredState.NOTHING;
+    private DesiredState desired = DesiredState.EMPTY;
     private boolean up;
-    private boolean asleep;
+    private boolean paused;
     private boolean slowDisk;
     private double slowness = 1;
-    private long apart;
-    private VirtualDrain departure;
+    private long partitionMask;
+    private VirtualDrain drain;
     private int boot;
-    private long newestHeard;
+    private long newestGeneration;
     private long startedMillis;
-    private boolean employed;
+    private boolean hasAssignment;
 
     VirtualWorker(
-            String id, Hardware hardware, boolean severalStages, World world, SeededRandom chance) {
+            String id,
+            Hardware hardware,
+            boolean supportsMultipleStages,
+            World world,
+            SeededRandom random) {
         this.id = id;
         this.hardware = hardware;
-        this.severalStages = severalStages;
+        this.supportsMultipleStages = supportsMultipleStages;
         this.world = world;
-        this.chance = chance;
-        this.ring = new VirtualSessionDirectory(this, world.ring());
+        this.random = random;
+        this.directory = new VirtualSessionDirectory(this, world.ring());
         this.disk = newDisk();
-        this.departure = new VirtualDrain(this, world);
-        this.control = new VirtualControl(this, world, chance);
+        this.drain = new VirtualDrain(this, world);
+        this.control = new VirtualControl(this, world, random);
     }
 
-    /** What the boundary logs of its stages share. */
-    LogStorage logs() {
-        return disk.room();
+    /** The storage shared by the boundary logs of all stages. */
+    LogStorage logStorage() {
+        return disk.storage();
     }
 
     private SimulatedDisk newDisk() {
@@ -86,30 +90,29 @@ final class VirtualWorker {
                 scenario.logBytes(), scenario.logPages(), LOG_PAGE_BYTES, this::writeLater);
     }
 
-    /** One thing after the other, as the disk's thread does. */
+    /** Runs disk writes sequentially, like the real disk thread. */
     private void writeLater(Runnable task) {
         long now = world.nowMillis();
         diskFreeMillis = Math.max(now, diskFreeMillis) + (slowDisk ? SLOW_WRITE_MILLIS : 1);
-        later(diskFreeMillis - now, task);
+        schedule(diskFreeMillis - now, task);
     }
 
-    /** Its disk takes nothing any more; what is on it stays. */
-    void fullDisk(boolean full) {
-        disk.full(full);
+    /** A full disk rejects writes and keeps its contents. */
+    void setDiskFull(boolean full) {
+        disk.setFull(full);
     }
 
-    /** Counts what is still there. */
-    void countUp() {
-        world.tally().disk(disk);
-        stages().forEach(stage -> world.tally().stage(stage.engine().stats()));
+    /** Adds the counters of the live disk and stages to the statistics. */
+    void collectStats() {
+        world.stats().addDiskStats(disk);
+        stages().forEach(stage -> world.stats().addStageStats(stage.engine().stats()));
     }
 
-    /** Its end of the ring. */
-    VirtualSessionDirectory ring() {
-        return ring;
+    VirtualSessionDirectory directory() {
+        return directory;
     }
 
-    /** What serves here, or still drains. */
+    /** The stages that are serving or draining. */
     List<VirtualStage> stages() {
         List<VirtualStage> stages = new ArrayList<>();
         for (VirtualShard shard : shards.values()) {
@@ -120,36 +123,39 @@ final class VirtualWorker {
         return stages;
     }
 
-    /** What computes a shard here; null when nothing does. */
+    /** The stage that runs a shard, or null. */
     @Nullable VirtualStage stage(ShardKey key) {
         VirtualShard shard = shards.get(key);
         return shard == null ? null : shard.stage;
     }
 
-    /** How often it was started. */
+    /** Changes on every start and crash, so that stale callbacks can be detected. */
     int boot() {
         return boot;
     }
 
-    /** How many times as long as usual its batches take. */
+    /** The factor by which batches take longer than normal. */
     double slowness() {
         return slowness;
     }
 
-    void slowness(double times) {
-        slowness = times;
+    void slowness(double factor) {
+        slowness = factor;
     }
 
-    /** The partitions it is on the far side of, a bit each: others reach it if they are too. */
-    long apart() {
-        return apart;
+    /**
+     * One bit for each partition that isolates this worker. Workers reach each other if their masks
+     * are equal.
+     */
+    long partitionMask() {
+        return partitionMask;
     }
 
-    void apart(long partitions) {
-        apart = partitions;
+    void partitionMask(long mask) {
+        partitionMask = mask;
     }
 
-    /** Its ways to the coordinators. */
+    /** The control streams to the coordinators. */
     VirtualControl control() {
         return control;
     }
@@ -166,167 +172,166 @@ final class VirtualWorker {
         return shards.get(key);
     }
 
-    /** What lies on its disk, as it reports it. */
+    /** The shards on disk, as reported to the coordinators. */
     List<HeldShard> onDisk() {
         return onDisk.stream().map(key -> new HeldShard(key.modelId(), key.span())).toList();
     }
 
-    boolean up() {
+    boolean isUp() {
         return up;
     }
 
-    boolean asleep() {
-        return asleep;
+    boolean isPaused() {
+        return paused;
     }
 
-    /** Whether sessions can run on it and a coordinator can know of it. */
-    boolean takesPart() {
-        return up && !asleep && control.passes();
+    /** Whether the worker can run sessions and reach a coordinator. */
+    boolean isAvailable() {
+        return up && !paused && control.isConnected();
     }
 
-    /** Whether that may go on: it is not about to leave. */
-    boolean stays() {
-        return takesPart() && !leaving();
+    boolean isAvailableAndStaying() {
+        return isAvailable() && !isLeaving();
     }
 
-    boolean leaving() {
-        return departure.begun();
+    boolean isLeaving() {
+        return drain.isStarted();
     }
 
     DesiredState desired() {
         return desired;
     }
 
-    /** The newest generation it was told of since it started. */
-    long newestHeard() {
-        return newestHeard;
+    /** The newest placement generation received since the last start. */
+    long newestGeneration() {
+        return newestGeneration;
     }
 
-    int held() {
-        return postponed.size() + control.held();
+    int queuedCount() {
+        return postponed.size() + control.maxQueued();
     }
 
     void start() {
         up = true;
         boot++;
-        desired = DesiredState.NOTHING;
-        newestHeard = 0;
-        employed = false;
+        desired = DesiredState.EMPTY;
+        newestGeneration = 0;
+        hasAssignment = false;
         startedMillis = world.nowMillis();
         control.start();
     }
 
     /**
-     * The process ends without a word.
+     * Kills the process without notice.
      *
-     * @param closing whether its connections are closed, as by a kill; or fall silent, as when the
-     *     power fails
+     * @param closesConnections true if its connections are closed, as after a kill; false if they
+     *     go silent, as after a power failure
      */
-    void crash(boolean closing) {
-        boolean took = takesPart();
-        control.crash(closing);
+    void crash(boolean closesConnections) {
+        boolean wasAvailable = isAvailable();
+        control.crash(closesConnections);
         List<VirtualShard> lost = List.copyOf(shards.values());
         up = false;
-        asleep = false;
-        departure = new VirtualDrain(this, world);
+        paused = false;
+        drain = new VirtualDrain(this, world);
         boot++;
         postponed.clear();
         shards.clear();
         for (VirtualShard shard : lost) {
-            if (took && shard.serving()) {
-                world.coverage().count(shard.key, false);
+            if (wasAvailable && shard.isServing()) {
+                world.coverage().updateReplicaCount(shard.key, false);
             }
             if (shard.stage != null) {
-                shard.stage.vanish();
+                shard.stage.crash();
             }
         }
-        ring.clear();
-        world.tally().disk(disk);
+        directory.clear();
+        world.stats().addDiskStats(disk);
         disk = newDisk();
         diskFreeMillis = 0;
-        world.ring().died(this, closing);
-        world.answers().workerDied(this, closing);
+        world.ring().onWorkerDied(this, closesConnections);
+        world.workload().onWorkerDied(this, closesConnections);
     }
 
-    /** Says that it is about to leave, and does. */
+    /** Starts a graceful shutdown and announces it to the coordinators. */
     void leave() {
-        departure.begin();
-        control.leaving();
+        drain.start();
+        control.announceLeaving();
         stages().forEach(VirtualStage::leave);
         reconcile();
-        departure.look();
+        drain.tick();
     }
 
-    /** Whatever the pool wants from here on: it has to do without. */
-    void letGo() {
+    /** Gives up all shards, regardless of further assignments. */
+    void releaseAllShards() {
         desired = new DesiredState(Long.MAX_VALUE, List.of());
         reconcile();
     }
 
-    /** Its process is stopped: it answers nothing, but is not dead. */
-    void sleep() {
-        boolean took = takesPart();
-        asleep = true;
-        recount(took);
-        world.ring().fellAsleep(this);
+    /** Suspends the process, like SIGSTOP: it is alive but unresponsive. */
+    void pause() {
+        boolean wasAvailable = isAvailable();
+        paused = true;
+        updateCoverage(wasAvailable);
+        world.ring().onPaused(this);
     }
 
-    void wake() {
-        asleep = false;
-        recount(false);
+    void resume() {
+        paused = false;
+        updateCoverage(false);
         List<Runnable> waiting = List.copyOf(postponed);
         postponed.clear();
-        waiting.forEach(this::whenAwake);
-        world.ring().woke(this);
+        waiting.forEach(this::runWhenUnpaused);
+        world.ring().onResumed(this);
     }
 
-    /** Whether it takes part may have changed; {@code took} says whether it did before. */
-    void recount(boolean took) {
-        boolean takes = takesPart();
-        if (took != takes) {
+    /** Updates the coverage if the worker's availability has changed. */
+    void updateCoverage(boolean wasAvailable) {
+        boolean available = isAvailable();
+        if (wasAvailable != available) {
             shards.values().stream()
-                    .filter(VirtualShard::serving)
-                    .forEach(shard -> world.coverage().count(shard.key, takes));
+                    .filter(VirtualShard::isServing)
+                    .forEach(shard -> world.coverage().updateReplicaCount(shard.key, available));
         }
     }
 
-    void slowDisk(boolean slow) {
+    void setSlowDisk(boolean slow) {
         slowDisk = slow;
     }
 
-    void whenAwake(Runnable what) {
-        if (asleep) {
-            postponed.addLast(what);
+    void runWhenUnpaused(Runnable action) {
+        if (paused) {
+            postponed.addLast(action);
         } else {
-            what.run();
+            action.run();
         }
     }
 
-    /** Has something happen unless it is started anew meanwhile; when it is awake. */
-    void later(long millis, Runnable what) {
-        int now = boot;
-        world.agenda()
+    /** Runs an action after a delay and any pause, unless the worker has crashed or restarted. */
+    void schedule(long millis, Runnable action) {
+        int atBoot = boot;
+        world.scheduler()
                 .after(
                         millis,
                         () -> {
-                            if (boot == now) {
-                                whenAwake(() -> {
-                                    if (boot == now) {
-                                        what.run();
+                            if (boot == atBoot) {
+                                runWhenUnpaused(() -> {
+                                    if (boot == atBoot) {
+                                        action.run();
                                     }
                                 });
                             }
                         });
     }
 
-    /** A coordinator says what it should hold. */
+    /** Handles an assignment from a coordinator. */
     void assign(ControlPath path, long stream, DesiredState next) {
         if (up && path.stream == stream && path.welcomed) {
-            newestHeard = Math.max(newestHeard, next.generation());
-            desired = desired.or(next);
-            if (!employed && !desired.shards().isEmpty()) {
-                employed = true;
-                world.tally().employed(world.nowMillis() - startedMillis);
+            newestGeneration = Math.max(newestGeneration, next.generation());
+            desired = desired.newest(next);
+            if (!hasAssignment && !desired.shards().isEmpty()) {
+                hasAssignment = true;
+                world.stats().recordFirstAssignment(world.nowMillis() - startedMillis);
             }
             reconcile();
         }
@@ -338,45 +343,53 @@ final class VirtualWorker {
         do {
             List<ObservedShard> observed =
                     shards.values().stream().map(VirtualShard::observed).toList();
-            DesiredState wanted = leaving() ? departure.served(desired) : desired;
+            DesiredState wanted = isLeaving() ? drain.retainServing(desired) : desired;
             actions = Reconciler.next(wanted, observed, hardware.memoryBytes(), world.nowMillis());
-            actions.forEach(this::carryOut);
+            actions.forEach(this::execute);
             rounds++;
         } while (!actions.isEmpty() && rounds < 2);
-        world.invariants().reconciled(this);
-        if (leaving() && shards.isEmpty()) {
-            departure.gone();
+        world.invariants().checkReconciled(this);
+        if (isLeaving() && shards.isEmpty()) {
+            drain.finish();
         }
     }
 
-    private void carryOut(Action action) {
+    private void execute(Action action) {
         switch (action) {
-            case Action.Fetch(DesiredShard wish) -> fetch(wish);
+            case Action.Fetch(DesiredShard desiredShard) -> fetch(desiredShard);
             case Action.Load(ShardKey key) -> load(key);
             case Action.Serve(ShardKey key) -> serve(key);
             case Action.Drain(ShardKey key) -> drain(key);
             case Action.Drop(ShardKey key) -> drop(key);
-            case Action.Fail(ShardKey key, String why) -> fail(key, why);
+            case Action.Fail(ShardKey key, String reason) -> fail(key, reason);
         }
     }
 
-    private void fetch(DesiredShard wish) {
-        ModelFootprint footprint = world.footprint(wish.key().modelId());
-        long weight = footprint.weightBytes(wish.key().span());
-        long memory = footprint.memoryBytes(wish.key().span(), wish.kvCells());
+    private void fetch(DesiredShard desiredShard) {
+        ModelFootprint footprint = world.footprint(desiredShard.key().modelId());
+        long weight = footprint.weightBytes(desiredShard.key().span());
+        long memory = footprint.memoryBytes(desiredShard.key().span(), desiredShard.kvCells());
         double seconds =
-                (double) footprint.decodeBytes(wish.key().span()) / hardware.bytesPerSecond();
+                (double) footprint.decodeBytes(desiredShard.key().span())
+                        / hardware.bytesPerSecond();
         VirtualShard shard =
                 new VirtualShard(
-                        wish.key(), wish.kvCells(), memory, weight, 1 + (int) (seconds * 1e6));
-        shards.put(wish.key(), shard);
-        boolean cached = onDisk.contains(wish.key());
+                        desiredShard.key(),
+                        desiredShard.kvCells(),
+                        memory,
+                        weight,
+                        1 + (int) (seconds * 1e6));
+        shards.put(desiredShard.key(), shard);
+        boolean cached = onDisk.contains(desiredShard.key());
         long speed = hardware.fetchBytesPerSecond() / (slowDisk ? 10 : 1);
         long millis = cached ? CACHED_FETCH_MILLIS : 100 + weight * 1000 / speed;
-        boolean offered =
-                cached || world.publishers().offered(wish.key().modelId(), wish.key().span());
-        if (!offered || (!cached && chance.happens(0.03))) {
-            later(
+        boolean fetchable =
+                cached
+                        || world.publishers()
+                                .isFetchable(
+                                        desiredShard.key().modelId(), desiredShard.key().span());
+        if (!fetchable || (!cached && random.happens(0.03))) {
+            schedule(
                     millis / 2,
                     () ->
                             ifCurrent(
@@ -384,11 +397,11 @@ final class VirtualWorker {
                                     ShardPhase.FETCHING,
                                     () -> {
                                         fail(shard.key, "the fetch broke off");
-                                        changed();
+                                        onStateChanged();
                                     }));
             return;
         }
-        later(
+        schedule(
                 millis,
                 () ->
                         ifCurrent(
@@ -396,18 +409,18 @@ final class VirtualWorker {
                                 ShardPhase.FETCHING,
                                 () -> {
                                     if (!cached) {
-                                        world.tally().fetched(weight);
+                                        world.stats().recordFetch(weight);
                                     }
                                     onDisk.add(shard.key);
                                     shard.phase = ShardPhase.FETCHED;
-                                    changed();
+                                    onStateChanged();
                                 }));
     }
 
     private void load(ShardKey key) {
-        VirtualShard shard = phase(key, ShardPhase.LOADING);
+        VirtualShard shard = setPhase(key, ShardPhase.LOADING);
         long millis = 50 + shard.weightBytes * 1000 / LOAD_BYTES_PER_SECOND;
-        later(
+        schedule(
                 millis,
                 () ->
                         ifCurrent(
@@ -415,84 +428,84 @@ final class VirtualWorker {
                                 ShardPhase.LOADING,
                                 () -> {
                                     shard.phase = ShardPhase.LOADED;
-                                    changed();
+                                    onStateChanged();
                                 }));
     }
 
     private void serve(ShardKey key) {
-        VirtualShard shard = phase(key, ShardPhase.SERVING);
+        VirtualShard shard = setPhase(key, ShardPhase.SERVING);
         shard.stage = new VirtualStage(this, shard, world);
     }
 
     private void drain(ShardKey key) {
-        VirtualShard shard = phase(key, ShardPhase.DRAINING);
-        later(
+        VirtualShard shard = setPhase(key, ShardPhase.DRAINING);
+        schedule(
                 DRAIN_MILLIS,
                 () -> {
-                    if (!leaving()) {
-                        ifCurrent(shard, ShardPhase.DRAINING, () -> drained(shard));
+                    if (!isLeaving()) {
+                        ifCurrent(shard, ShardPhase.DRAINING, () -> onDrained(shard));
                     }
                 });
         if (shard.stage == null) {
-            rests(shard);
+            onShardIdle(shard);
         } else {
             shard.stage.drain();
         }
     }
 
-    /** No session is left in a shard. */
-    void rests(VirtualShard shard) {
+    /** Finishes draining a shard that has no sessions left. */
+    void onShardIdle(VirtualShard shard) {
         if (shard.phase == ShardPhase.DRAINING) {
-            later(1, () -> ifCurrent(shard, ShardPhase.DRAINING, () -> drained(shard)));
+            schedule(1, () -> ifCurrent(shard, ShardPhase.DRAINING, () -> onDrained(shard)));
         }
     }
 
-    private void drained(VirtualShard shard) {
+    private void onDrained(VirtualShard shard) {
         shard.phase = ShardPhase.DRAINED;
         if (shard.stage != null) {
             shard.stage.close();
             shard.stage = null;
         }
-        changed();
+        onStateChanged();
     }
 
     private void drop(ShardKey key) {
         VirtualShard shard = shards.remove(key);
-        if (shard != null && shard.serving()) {
-            throw new InvariantViolation(id + " drops a shard that serves: " + key.described());
+        if (shard != null && shard.isServing()) {
+            throw new InvariantViolation(id + " drops a shard that serves: " + key.description());
         }
     }
 
-    private void fail(ShardKey key, String why) {
-        VirtualShard shard = phase(key, ShardPhase.FAILED);
+    private void fail(ShardKey key, String reason) {
+        VirtualShard shard = setPhase(key, ShardPhase.FAILED);
         shard.retryAtMillis = world.nowMillis() + RETRY_MILLIS;
-        world.trace().say(id, "fails: " + why);
-        later(RETRY_MILLIS, () -> ifCurrent(shard, ShardPhase.FAILED, this::changed));
+        world.trace().log(id, "fails: " + reason);
+        schedule(RETRY_MILLIS, () -> ifCurrent(shard, ShardPhase.FAILED, this::onStateChanged));
     }
 
-    private VirtualShard phase(ShardKey key, ShardPhase phase) {
+    private VirtualShard setPhase(ShardKey key, ShardPhase phase) {
         VirtualShard shard = shards.get(key);
         if (shard == null) {
             throw new InvariantViolation(
-                    id + " is told to act on a shard it has not: " + key.described());
+                    id + " is told to act on a shard it has not: " + key.description());
         }
-        boolean served = shard.serving();
+        boolean wasServing = shard.isServing();
         shard.phase = phase;
-        world.trace().say(id, phase + " " + shard.named());
-        if (takesPart() && served != shard.serving()) {
-            world.coverage().count(key, shard.serving());
+        world.trace().log(id, phase + " " + shard.displayName());
+        if (isAvailable() && wasServing != shard.isServing()) {
+            world.coverage().updateReplicaCount(key, shard.isServing());
         }
         return shard;
     }
 
-    private void ifCurrent(VirtualShard shard, ShardPhase phase, Runnable what) {
+    private void ifCurrent(VirtualShard shard, ShardPhase phase, Runnable action) {
         if (shards.get(shard.key) == shard && shard.phase == phase) {
-            what.run();
+            action.run();
         }
     }
 
-    /** Something became true of itself: it looks what follows, and reports it at once. */
-    private void changed() {
+    /** Reconciles and reports immediately after a local state change. */
+    private void onStateChanged() {
         reconcile();
         control.report();
     }

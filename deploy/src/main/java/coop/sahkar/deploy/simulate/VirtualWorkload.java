@@ -16,34 +16,34 @@ import java.util.Map;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
-/** Everything that is asked, and the answers that are under way. */
+/** Generates the simulation's requests and tracks the running generations. */
 final class VirtualWorkload {
-    /** How long workers keep a session for its next turn; some come later. */
-    static final int REST_MILLIS = 20_000;
+    /** How long workers cache a session for its next turn. Some turns arrive later than this. */
+    static final int PREFIX_CACHE_MILLIS = 20_000;
 
-    private static final long THINKS_MILLIS = 30_000;
-    private static final double GOES_ON = 0.4;
+    private static final long MAX_THINK_TIME_MILLIS = 30_000;
+    private static final double NEXT_TURN_PROBABILITY = 0.4;
 
-    /** Callers that begin all their chats with the same instructions. */
+    /** The number of clients that start all their chats with the same system prompt. */
     private static final int AGENTS = 3;
 
-    private static final double ASKED_BY_AGENT = 0.5;
-    private static final int MOST_CHAT_POSITIONS = 2000;
+    private static final double AGENT_PROBABILITY = 0.5;
+    private static final int MAX_CHAT_POSITIONS = 2000;
 
     private final World world;
-    private final SeededRandom chance;
+    private final SeededRandom random;
     private final Map<SessionId, VirtualGeneration> running = new LinkedHashMap<>();
-    private final List<int[]> instructions = new ArrayList<>();
+    private final List<int[]> systemPrompts = new ArrayList<>();
 
-    /** Where the last chat of an agent began, by its mark. */
-    private final Map<String, List<PreferredStage>> began = new TreeMap<>();
+    /** The workers that served each agent's last chat, by shared prefix key. */
+    private final Map<String, List<PreferredStage>> lastRouteByPrefix = new TreeMap<>();
 
-    VirtualWorkload(World world, SeededRandom chance) {
+    VirtualWorkload(World world, SeededRandom random) {
         this.world = world;
-        this.chance = chance;
+        this.random = random;
         for (int i = 0; i < AGENTS; i++) {
-            int length = (int) chance.spread(20, 400);
-            instructions.add(VirtualRequest.longer(new int[0], 0, length, chance));
+            int length = (int) random.logUniform(20, 400);
+            systemPrompts.add(VirtualRequest.extend(new int[0], 0, length, random));
         }
     }
 
@@ -51,115 +51,141 @@ final class VirtualWorkload {
         return Collections.unmodifiableCollection(running.values());
     }
 
-    /** Somebody asks something. */
-    void ask(String modelId) {
-        ask(modelId, (int) chance.spread(10, 1500), (int) chance.spread(5, 150), false);
+    /** Submits a request of random size. */
+    void submit(String modelId) {
+        submit(modelId, (int) random.logUniform(10, 1500), (int) random.logUniform(5, 150), false);
     }
 
-    /** Somebody asks a little, and nothing may stand in the way of the answer. */
-    void demand(String modelId) {
-        ask(modelId, 20, 10, true);
+    /** Submits a small request whose failure is an invariant violation. */
+    void submitMustSucceed(String modelId) {
+        submit(modelId, 20, 10, true);
     }
 
-    private void ask(String modelId, int prompt, int answer, boolean must) {
+    private void submit(String modelId, int promptTokens, int maxTokens, boolean mustSucceed) {
         int blocks = world.footprint(modelId).blockCount();
-        int agent = !must && chance.happens(ASKED_BY_AGENT) ? chance.below(AGENTS) : AGENTS;
-        int[] beginning = agent == AGENTS ? new int[0] : instructions.get(agent);
-        VirtualRequest question =
-                VirtualRequest.draw(modelId, blocks, beginning, prompt, answer, must, chance);
-        RouteQuery wish = RouteQuery.fresh(modelId, question.positions());
-        ask(
-                question,
-                world.anyCoordinator(chance),
-                agent == AGENTS ? wish : alike(wish, modelId + " agent " + agent));
+        int agent =
+                !mustSucceed && random.happens(AGENT_PROBABILITY) ? random.below(AGENTS) : AGENTS;
+        int[] prefix = agent == AGENTS ? new int[0] : systemPrompts.get(agent);
+        VirtualRequest request =
+                VirtualRequest.random(
+                        modelId, blocks, prefix, promptTokens, maxTokens, mustSucceed, random);
+        RouteQuery routeRequest = RouteQuery.newSession(modelId, request.positions());
+        submit(
+                request,
+                world.anyCoordinator(random),
+                agent == AGENTS
+                        ? routeRequest
+                        : withPrefixAffinity(routeRequest, modelId + " agent " + agent));
     }
 
-    /** Asks for where others with that mark have begun. */
-    private RouteQuery alike(RouteQuery wish, String mark) {
-        return wish.marked(mark).beginningAt(began.getOrDefault(mark, List.of()));
+    /** Prefers the workers that last served the same shared prefix. */
+    private RouteQuery withPrefixAffinity(RouteQuery routeRequest, String prefixKey) {
+        return routeRequest
+                .withCacheScope(prefixKey)
+                .withSharedPrefix(lastRouteByPrefix.getOrDefault(prefixKey, List.of()));
     }
 
-    private void ask(
-            VirtualRequest question, @Nullable VirtualCoordinator gateway, RouteQuery wish) {
-        world.tally().asked(question.expected().size());
+    private void submit(
+            VirtualRequest request, @Nullable VirtualCoordinator gateway, RouteQuery routeRequest) {
+        world.stats().recordRequest(request.expected().size());
         if (gateway == null) {
-            refused(question, Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is up."));
+            onRejected(request, Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is up."));
             return;
         }
-        switch (gateway.desk().draw(wish)) {
-            case RouteResult.NoRoute(Problem problem, var _) -> refused(question, problem);
-            case RouteResult.Found(var route) -> begin(gateway, question, route.ticket());
+        switch (gateway.routeService().select(routeRequest)) {
+            case RouteResult.NoRoute(Problem problem, var _) -> onRejected(request, problem);
+            case RouteResult.Found(var route) -> start(gateway, request, route.ticket());
         }
     }
 
-    private void begin(VirtualCoordinator gateway, VirtualRequest question, SealedTicket ticket) {
-        VirtualGeneration answer = new VirtualGeneration(world, gateway, question, ticket);
-        if (running.put(answer.id(), answer) != null) {
-            throw new InvariantViolation("two answers are called " + answer.id());
+    private void start(VirtualCoordinator gateway, VirtualRequest request, SealedTicket ticket) {
+        VirtualGeneration generation = new VirtualGeneration(world, gateway, request, ticket);
+        if (running.put(generation.id(), generation) != null) {
+            throw new InvariantViolation("two answers are called " + generation.id());
         }
-        answer.begin(ticket);
-        began.put(ticket.ticket().account(), PreferredStage.along(ticket.ticket()));
+        generation.start(ticket);
+        lastRouteByPrefix.put(ticket.ticket().account(), PreferredStage.fromRoute(ticket.ticket()));
     }
 
-    private void refused(VirtualRequest question, Problem problem) {
-        world.tally().refused(problem.kind());
-        if (question.mustSucceed()) {
+    private void onRejected(VirtualRequest request, Problem problem) {
+        world.stats().recordRejection(problem.kind());
+        if (request.mustSucceed()) {
             throw new InvariantViolation(
                     "the world has healed, and a question is refused: " + problem.message());
         }
     }
 
-    /** An answer is complete, and its session rests along {@code route}: the chat may go on. */
-    void finished(VirtualGeneration answer, Ticket route) {
-        VirtualRequest said = answer.question();
-        boolean goesOn = said.positions() < MOST_CHAT_POSITIONS && chance.happens(GOES_ON);
-        if (goesOn && !said.mustSucceed()) {
-            long thinks = chance.spread(100, THINKS_MILLIS);
-            int boot = answer.gateway().boot();
-            world.agenda().after(thinks, () -> goOn(said, answer.gateway(), boot, route));
+    /**
+     * May schedule the next turn of a finished chat, whose prefix is cached along {@code route}.
+     */
+    void onFinished(VirtualGeneration generation, Ticket route) {
+        VirtualRequest previous = generation.request();
+        boolean continues =
+                previous.positions() < MAX_CHAT_POSITIONS && random.happens(NEXT_TURN_PROBABILITY);
+        if (continues && !previous.mustSucceed()) {
+            long thinkMillis = random.logUniform(100, MAX_THINK_TIME_MILLIS);
+            int boot = generation.gateway().boot();
+            world.scheduler()
+                    .after(
+                            thinkMillis,
+                            () -> submitNextTurn(previous, generation.gateway(), boot, route));
         }
     }
 
-    /** Whoever answered knows where the session rests, unless it was restarted since. */
-    private void goOn(VirtualRequest said, VirtualCoordinator gateway, int boot, Ticket rested) {
-        if (!world.asks()) {
+    /**
+     * The previous turn's gateway knows where the prefix is cached, unless it has restarted since.
+     */
+    private void submitNextTurn(
+            VirtualRequest previous, VirtualCoordinator gateway, int boot, Ticket cachedRoute) {
+        if (!world.isGeneratingRequests()) {
             return;
         }
-        int blocks = world.footprint(said.modelId()).blockCount();
+        int blocks = world.footprint(previous.modelId()).blockCount();
         VirtualRequest next =
-                said.next(blocks, (int) chance.spread(1, 200), (int) chance.spread(5, 100), chance);
-        RouteQuery fresh = RouteQuery.fresh(said.modelId(), next.positions());
-        world.tally().turn();
-        if (!gateway.up() || gateway.boot() != boot) {
-            ask(next, world.anyCoordinator(chance), alike(fresh, rested.account()));
+                previous.nextTurn(
+                        blocks,
+                        (int) random.logUniform(1, 200),
+                        (int) random.logUniform(5, 100),
+                        random);
+        RouteQuery fresh = RouteQuery.newSession(previous.modelId(), next.positions());
+        world.stats().recordTurn();
+        if (!gateway.isUp() || gateway.boot() != boot) {
+            submit(
+                    next,
+                    world.anyCoordinator(random),
+                    withPrefixAffinity(fresh, cachedRoute.account()));
             return;
         }
-        ask(
+        submit(
                 next,
                 gateway,
-                fresh.marked(rested.account())
-                        .goingOnIn(rested.session(), rested.epoch(), PreferredStage.along(rested)));
+                fresh.withCacheScope(cachedRoute.account())
+                        .resuming(
+                                cachedRoute.session(),
+                                cachedRoute.epoch(),
+                                PreferredStage.fromRoute(cachedRoute)));
     }
 
-    void ended(VirtualGeneration answer) {
-        running.remove(answer.id());
+    void onEnded(VirtualGeneration generation) {
+        running.remove(generation.id());
     }
 
-    /** A worker died; its heads' callers notice, if their connections are closed. */
-    void workerDied(VirtualWorker worker, boolean closing) {
-        long noticed = chance.between(1, 100);
-        List.copyOf(running.values()).forEach(a -> a.workerDied(worker, closing, noticed));
+    /** Breaks the calls to a dead worker; gateways notice only if its connections are closed. */
+    void onWorkerDied(VirtualWorker worker, boolean closesConnections) {
+        long detectionMillis = random.between(1, 100);
+        List.copyOf(running.values())
+                .forEach(a -> a.onWorkerDied(worker, closesConnections, detectionMillis));
     }
 
-    /** A coordinator died, and with it the answers that ran through it. */
-    void gatewayDied(VirtualCoordinator gateway) {
+    /** Ends the generations that ran through a dead coordinator. */
+    void onGatewayDied(VirtualCoordinator gateway) {
         List.copyOf(running.values()).stream()
-                .filter(answer -> answer.gateway() == gateway)
-                .forEach(VirtualGeneration::gatewayDied);
+                .filter(generation -> generation.gateway() == gateway)
+                .forEach(VirtualGeneration::onGatewayDied);
     }
 
-    /** Some answer that is under way; null when there is none. */
-    @Nullable VirtualGeneration any(SeededRandom which) {
-        return running.isEmpty() ? null : which.pick(List.copyOf(running.values()));
+    /** Picks a random running generation; null if there is none. */
+    @Nullable VirtualGeneration pickRunning(SeededRandom source) {
+        return running.isEmpty() ? null : source.pick(List.copyOf(running.values()));
     }
 }

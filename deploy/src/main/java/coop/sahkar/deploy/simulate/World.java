@@ -23,164 +23,171 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Everything there is in one simulated pool, and its course from beginning to end. */
+/** One simulated pool: owns all its components and drives the run from start to end. */
 final class World {
     private static final long START_MILLIS = 1_000_000;
     private static final long SECOND = 1000;
-    private static final long ANSWERS_END_MILLIS = TimeUnit.MINUTES.toMillis(15);
+    private static final long COMPLETION_TIMEOUT_MILLIS = TimeUnit.MINUTES.toMillis(15);
     private static final int CHECK_EVERY_MILLIS = 30_000;
 
     private final Scenario scenario;
-    private static final int MOST_FRIENDS = 4;
+    private static final int MAX_SHARD_ALL_WORKERS = 4;
 
-    private final Supplier<PlacementStrategy> planning;
-    private final EventScheduler agenda = new EventScheduler(START_MILLIS);
+    private final Supplier<PlacementStrategy> strategyFactory;
+    private final EventScheduler scheduler = new EventScheduler(START_MILLIS);
     private final Trace trace;
-    private final SimulationStats tally = new SimulationStats();
+    private final SimulationStats stats = new SimulationStats();
     private final Invariants invariants = new Invariants();
     private final ActualCoverage coverage;
     private final VirtualLog log;
-    private final VirtualWorkload answers;
+    private final VirtualWorkload workload;
     private final VirtualRing ring;
-    private final VirtualFaults troubles;
-    private final GapMonitor gapWatch;
+    private final VirtualFaults faults;
+    private final GapMonitor gapMonitor;
     private final VirtualPublishers publishers;
-    private final SeededRandom joining;
-    private final SeededRandom asking;
+    private final SeededRandom joinRandom;
+    private final SeededRandom requestRandom;
 
-    /** Draws for what workers can, so that it leaves the course of everything else as it is. */
-    private final SeededRandom abilities;
+    /**
+     * A separate random stream for worker capabilities, so that they do not perturb the rest of the
+     * run.
+     */
+    private final SeededRandom capabilityRandom;
 
-    /** Whether some workers are of an older release. */
-    private final boolean mixed;
+    /** Whether some workers run an older release. */
+    private final boolean mixedVersions;
 
-    /** Whether each of a few workers holds a part of every model. */
-    private final boolean friends;
+    /** Whether every model is sharded across all workers of a small pool. */
+    private final boolean shardAcrossAll;
 
     private final List<VirtualCoordinator> coordinators = new ArrayList<>();
     private final SortedMap<String, VirtualWorker> byId = new TreeMap<>();
     private final List<VirtualWorker> workers = new ArrayList<>();
     private final List<String> models = new ArrayList<>();
     private int joined;
-    private @Nullable InvariantViolation broken;
+    private @Nullable InvariantViolation violation;
 
     World(
             Scenario scenario,
-            Consumer<String> reader,
-            Supplier<PlacementStrategy> planning,
-            MessageInterceptor carrier) {
-        this.planning = planning;
-        SeededRandom chance = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 1);
+            Consumer<String> traceListener,
+            Supplier<PlacementStrategy> strategyFactory,
+            MessageInterceptor interceptor) {
+        this.strategyFactory = strategyFactory;
+        SeededRandom random = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 1);
         this.scenario = scenario;
-        this.trace = new Trace(agenda, reader);
-        this.coverage = new ActualCoverage(agenda, trace);
+        this.trace = new Trace(scheduler, traceListener);
+        this.coverage = new ActualCoverage(scheduler, trace);
         boolean replay = scenario.checksEveryEvent();
-        SeededRandom forUsage = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 2);
+        SeededRandom usageRandom = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 2);
         this.log =
-                new VirtualLog(agenda, chance.split(), forUsage.split(), trace, invariants, replay);
-        this.answers = new VirtualWorkload(this, chance.split());
-        this.ring = new VirtualRing(this, carrier, chance.split());
-        this.troubles = new VirtualFaults(this, chance.split());
-        this.gapWatch = new GapMonitor(this);
-        this.joining = chance.split();
-        this.asking = chance.split();
-        this.abilities = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 3);
+                new VirtualLog(
+                        scheduler, random.split(), usageRandom.split(), trace, invariants, replay);
+        this.workload = new VirtualWorkload(this, random.split());
+        this.ring = new VirtualRing(this, interceptor, random.split());
+        this.faults = new VirtualFaults(this, random.split());
+        this.gapMonitor = new GapMonitor(this);
+        this.joinRandom = random.split();
+        this.requestRandom = random.split();
+        this.capabilityRandom = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 3);
         this.publishers =
                 new VirtualPublishers(
                         this, new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 4));
-        this.mixed = abilities.happens(0.3);
-        this.friends = abilities.happens(0.5) && scenario.workers() <= MOST_FRIENDS;
+        this.mixedVersions = capabilityRandom.happens(0.3);
+        this.shardAcrossAll =
+                capabilityRandom.happens(0.5) && scenario.workers() <= MAX_SHARD_ALL_WORKERS;
         for (int i = 1; i <= scenario.coordinators(); i++) {
             String id = "coordinator-" + i;
             VirtualLog.Replica replica = log.replica(id);
-            VirtualUsagePoster books = new VirtualUsagePoster(id, this, replica, forUsage.split());
-            coordinators.add(new VirtualCoordinator(id, this, replica, books, chance.split()));
+            VirtualUsagePoster usagePoster =
+                    new VirtualUsagePoster(id, this, replica, usageRandom.split());
+            coordinators.add(
+                    new VirtualCoordinator(id, this, replica, usagePoster, random.split()));
         }
         for (int i = 0; i < scenario.models(); i++) {
-            ModelManifest manifest = SimulatedModels.draw(i, chance);
-            agenda.after(3 * SECOND + chance.below(10_000), () -> publish(manifest, chance));
+            ModelManifest manifest = SimulatedModels.random(i, random);
+            scheduler.after(3 * SECOND + random.below(10_000), () -> publish(manifest, random));
         }
     }
 
-    /** Lets everything happen; throws where something must not be. */
+    /** Runs the fault phase, the healing phase and the final checks; throws on a violation. */
     void run() {
         coordinators.forEach(VirtualCoordinator::start);
-        agenda.after(3 * SECOND, () -> setPolicy(scenario.policy()));
+        scheduler.after(3 * SECOND, () -> setPolicy(scenario.policy()));
         for (int i = 0; i < scenario.workers(); i++) {
-            join(4 * SECOND + joining.below(15_000));
+            join(4 * SECOND + joinRandom.below(15_000));
         }
-        agenda.every(SECOND, gapWatch::look);
-        agenda.every(SECOND, this::reckon);
-        agenda.after(40 * SECOND, troubles::start);
+        scheduler.every(SECOND, gapMonitor::tick);
+        scheduler.every(SECOND, this::sampleTokenCapacity);
+        scheduler.after(40 * SECOND, faults::start);
         if (scenario.generationsPerSecond() > 0) {
-            nextQuestion();
+            scheduleNextRequest();
         }
-        long troubleEnds = START_MILLIS + scenario.troubleMillis();
-        runUntil(troubleEnds);
-        trace.say("world", "heals");
-        troubles.heal();
-        disturbedAll();
-        runUntil(troubleEnds + scenario.healMillis() / 2);
-        gapWatch.expectRest();
-        runUntil(troubleEnds + scenario.healMillis());
-        invariants.everything(this);
-        gapWatch.demandRest();
-        demandEnds();
-        gapWatch.demandCovered();
-        demandAnswers();
-        demandEnds();
-        runUntil(agenda.nowMillis() + 2 * scenario.engineLimits().idleMillis());
-        workers.forEach(worker -> worker.stages().forEach(invariants::released));
+        long faultsEndMillis = START_MILLIS + scenario.faultMillis();
+        runUntil(faultsEndMillis);
+        trace.log("world", "heals");
+        faults.heal();
+        resetAllGapTimers();
+        runUntil(faultsEndMillis + scenario.healMillis() / 2);
+        gapMonitor.expectStablePlacement();
+        runUntil(faultsEndMillis + scenario.healMillis());
+        invariants.checkAll(this);
+        gapMonitor.checkPlacementStable();
+        awaitQuiescence();
+        gapMonitor.checkCovered();
+        requestCoveredModels();
+        awaitQuiescence();
+        runUntil(scheduler.nowMillis() + 2 * scenario.engineLimits().idleMillis());
+        workers.forEach(worker -> worker.stages().forEach(invariants::checkReleased));
         coordinators.stream()
-                .filter(VirtualCoordinator::up)
-                .forEach(coordinator -> coordinator.books().settle());
+                .filter(VirtualCoordinator::isUp)
+                .forEach(coordinator -> coordinator.usagePoster().flushAndCheck());
     }
 
-    /** Every answer ends and every gap is closed, be it on slow workers. */
-    private void demandEnds() {
-        long latestMillis = agenda.nowMillis() + ANSWERS_END_MILLIS;
-        while (!answers.running().isEmpty() || gapWatch.closing()) {
-            if (agenda.nowMillis() >= latestMillis) {
+    /** Runs until every generation has ended and no gap is being closed, even on slow workers. */
+    private void awaitQuiescence() {
+        long deadlineMillis = scheduler.nowMillis() + COMPLETION_TIMEOUT_MILLIS;
+        while (!workload.running().isEmpty() || gapMonitor.isAnyGapClosing()) {
+            if (scheduler.nowMillis() >= deadlineMillis) {
                 throw new InvariantViolation(
                         "the world has healed, gaps are in %s, and %d answers neither end nor fail: %s"
                                 .formatted(
-                                        coverage.gaps(),
-                                        answers.running().size(),
-                                        answers.running().stream()
+                                        coverage.uncoveredModels(),
+                                        workload.running().size(),
+                                        workload.running().stream()
                                                 .map(VirtualGeneration::id)
                                                 .toList()));
             }
-            runUntil(agenda.nowMillis() + 5 * SECOND);
+            runUntil(scheduler.nowMillis() + 5 * SECOND);
         }
     }
 
-    /** The world has healed: whoever asks a model that is covered must get an answer. */
-    private void demandAnswers() {
-        List<String> gaps = coverage.gaps();
-        models.stream().filter(model -> !gaps.contains(model)).forEach(answers::demand);
+    /** Submits a request that must succeed to every covered model, after the world has healed. */
+    private void requestCoveredModels() {
+        List<String> gaps = coverage.uncoveredModels();
+        models.stream().filter(model -> !gaps.contains(model)).forEach(workload::submitMustSucceed);
     }
 
     private void runUntil(long endMillis) {
-        long nextCheck = agenda.nowMillis() + CHECK_EVERY_MILLIS;
+        long nextCheck = scheduler.nowMillis() + CHECK_EVERY_MILLIS;
         long checked = 0;
-        while (agenda.step(endMillis)) {
-            if (broken != null) {
-                throw broken;
+        while (scheduler.step(endMillis)) {
+            if (violation != null) {
+                throw violation;
             }
-            long changes = trace.said();
-            boolean often = scenario.checksEveryEvent() && changes != checked;
-            if (often || agenda.nowMillis() >= nextCheck) {
-                invariants.everything(this);
-                nextCheck = agenda.nowMillis() + CHECK_EVERY_MILLIS;
+            long changes = trace.poolEventCount();
+            boolean changed = scenario.checksEveryEvent() && changes != checked;
+            if (changed || scheduler.nowMillis() >= nextCheck) {
+                invariants.checkAll(this);
+                nextCheck = scheduler.nowMillis() + CHECK_EVERY_MILLIS;
                 checked = changes;
             }
         }
     }
 
-    private void reckon() {
+    private void sampleTokenCapacity() {
         double bytesPerSecond = 0;
         for (VirtualWorker worker : workers) {
-            bytesPerSecond += worker.takesPart() ? worker.hardware.bytesPerSecond() : 0;
+            bytesPerSecond += worker.isAvailable() ? worker.hardware.bytesPerSecond() : 0;
         }
         double bytesPerToken =
                 models.stream()
@@ -189,41 +196,40 @@ final class World {
                         .average()
                         .orElse(0);
         if (bytesPerToken > 0) {
-            tally.possible(bytesPerSecond / bytesPerToken);
+            stats.addTokenCapacity(bytesPerSecond / bytesPerToken);
         }
     }
 
-    private void nextQuestion() {
-        agenda.after(
-                asking.untilNext(scenario.generationsPerSecond()),
+    private void scheduleNextRequest() {
+        scheduler.after(
+                requestRandom.millisUntilNext(scenario.generationsPerSecond()),
                 () -> {
-                    if (!models.isEmpty() && asks()) {
-                        answers.ask(asking.pick(models));
+                    if (!models.isEmpty() && isGeneratingRequests()) {
+                        workload.submit(requestRandom.pick(models));
                     }
-                    if (asks()) {
-                        nextQuestion();
+                    if (isGeneratingRequests()) {
+                        scheduleNextRequest();
                     }
                 });
     }
 
-    /** Whether readers still ask of their own accord. */
-    boolean asks() {
-        long end = START_MILLIS + scenario.troubleMillis() + scenario.healMillis() / 4;
-        return agenda.nowMillis() < end;
+    /** Whether clients still send random requests. */
+    boolean isGeneratingRequests() {
+        long end = START_MILLIS + scenario.faultMillis() + scenario.healMillis() / 4;
+        return scheduler.nowMillis() < end;
     }
 
-    /** Whether things still go wrong. */
-    boolean troubled() {
-        return agenda.nowMillis() < START_MILLIS + scenario.troubleMillis();
+    boolean isInjectingFaults() {
+        return scheduler.nowMillis() < START_MILLIS + scenario.faultMillis();
     }
 
-    /** Counts what is still there as what has gone was counted. */
-    void countUp() {
-        workers.forEach(VirtualWorker::countUp);
+    /** Adds the counters of the remaining workers to the statistics. */
+    void collectStats() {
+        workers.forEach(VirtualWorker::collectStats);
     }
 
     private void setPolicy(Policy policy) {
-        VirtualCoordinator coordinator = anyCoordinator(joining);
+        VirtualCoordinator coordinator = anyCoordinator(joinRandom);
         try {
             if (coordinator != null) {
                 var _ = coordinator.log().propose(new SetPolicy(policy));
@@ -231,26 +237,26 @@ final class World {
                 return;
             }
         } catch (LogUnavailableException e) {
-            trace.say("world", "waits for a leader");
+            trace.log("world", "waits for a leader");
         }
-        agenda.after(SECOND, () -> setPolicy(policy));
+        scheduler.after(SECOND, () -> setPolicy(policy));
     }
 
-    private void raiseLevel(VirtualCoordinator any) {
+    private void raiseLevel(VirtualCoordinator proposer) {
         for (VirtualCoordinator coordinator : coordinators) {
             CoordinatorRecord record =
-                    new CoordinatorRecord(coordinator.id, "", FeatureLevel.KNOWN, "");
-            var _ = any.log().propose(new AnnounceCoordinator(record));
+                    new CoordinatorRecord(coordinator.id, "", FeatureLevel.SUPPORTED, "");
+            var _ = proposer.log().propose(new AnnounceCoordinator(record));
         }
-        var _ = any.log().propose(new RaiseLevel(FeatureLevel.KNOWN));
+        var _ = proposer.log().propose(new RaiseLevel(FeatureLevel.SUPPORTED));
     }
 
-    private void publish(ModelManifest manifest, SeededRandom chance) {
-        VirtualCoordinator coordinator = anyCoordinator(chance);
+    private void publish(ModelManifest manifest, SeededRandom random) {
+        VirtualCoordinator coordinator = anyCoordinator(random);
         try {
             if (coordinator != null) {
-                int drawn = chance.happens(0.3) ? 1 + chance.below(4) : 0;
-                int minStages = friends ? scenario.workers() : drawn;
+                int randomStages = random.happens(0.3) ? 1 + random.below(4) : 0;
+                int minStages = shardAcrossAll ? scenario.workers() : randomStages;
                 PublishModel command =
                         new PublishModel(
                                 manifest,
@@ -263,38 +269,39 @@ final class World {
                     throw new InvariantViolation("a model is refused: " + refusal.get().message());
                 }
                 models.add(manifest.id());
-                trace.say(manifest.name(), "is published");
-                if (scenario.publishersEnd()) {
-                    publishers.published(manifest.id());
+                trace.log(manifest.name(), "is published");
+                if (scenario.publishersExit()) {
+                    publishers.onPublished(manifest.id());
                 }
                 return;
             }
         } catch (LogUnavailableException e) {
-            trace.say(manifest.name(), "cannot be published yet");
+            trace.log(manifest.name(), "cannot be published yet");
         }
-        agenda.after(SECOND, () -> publish(manifest, chance));
+        scheduler.after(SECOND, () -> publish(manifest, random));
     }
 
-    /** A worker that was never there before starts after so many milliseconds. */
+    /** Starts a new worker after a delay. */
     void join(long afterMillis) {
         String digits = Integer.toString(100_000 + joined++).substring(1);
-        Hardware hardware = Hardware.draw(joining);
+        Hardware hardware = Hardware.random(joinRandom);
         VirtualWorker worker =
                 new VirtualWorker(
                         "w" + digits,
                         hardware,
-                        !(mixed && abilities.happens(0.3)),
+                        !(mixedVersions && capabilityRandom.happens(0.3)),
                         this,
-                        joining.split());
+                        joinRandom.split());
         for (VirtualCoordinator coordinator : coordinators) {
-            worker.control().add(new ControlPath(worker, coordinator, agenda, joining.split()));
+            worker.control()
+                    .add(new ControlPath(worker, coordinator, scheduler, joinRandom.split()));
         }
-        agenda.after(
+        scheduler.after(
                 afterMillis,
                 () -> {
                     byId.put(worker.id, worker);
                     workers.add(worker);
-                    trace.say(
+                    trace.log(
                             worker.id, "joins with " + hardware.memoryBytes() / 1_000_000 + " MB");
                     worker.start();
                 });
@@ -303,7 +310,7 @@ final class World {
     void remove(VirtualWorker worker) {
         byId.remove(worker.id);
         workers.remove(worker);
-        if (worker.up()) {
+        if (worker.isUp()) {
             worker.crash(true);
         }
         ring.forget(worker);
@@ -317,13 +324,14 @@ final class World {
         return byId.get(id);
     }
 
-    @Nullable VirtualWorker anyWorker(SeededRandom chance) {
-        return workers.isEmpty() ? null : chance.pick(workers);
+    @Nullable VirtualWorker anyWorker(SeededRandom random) {
+        return workers.isEmpty() ? null : random.pick(workers);
     }
 
-    @Nullable VirtualCoordinator anyCoordinator(SeededRandom chance) {
-        List<VirtualCoordinator> up = coordinators.stream().filter(VirtualCoordinator::up).toList();
-        return up.isEmpty() ? null : chance.pick(up);
+    @Nullable VirtualCoordinator anyCoordinator(SeededRandom random) {
+        List<VirtualCoordinator> up =
+                coordinators.stream().filter(VirtualCoordinator::isUp).toList();
+        return up.isEmpty() ? null : random.pick(up);
     }
 
     List<VirtualCoordinator> coordinators() {
@@ -339,47 +347,46 @@ final class World {
     }
 
     ModelRecord model(String modelId) {
-        ModelRecord model = log.newest().models().get(modelId);
+        ModelRecord model = log.committed().models().get(modelId);
         if (model == null) {
             throw new InvariantViolation("a worker is to hold a part of no model: " + modelId);
         }
         return model;
     }
 
-    /** Something happened to a worker: what it holds may be missed for a while. */
-    void disturbed(VirtualWorker worker) {
-        worker.shards().forEach(shard -> gapWatch.disturbed(shard.key.modelId()));
-        log.newest().placement().of(worker.id).forEach(s -> gapWatch.disturbed(s.modelId()));
+    /** Restarts the gap timers of a worker's models after a fault hit that worker. */
+    void resetGapTimers(VirtualWorker worker) {
+        worker.shards().forEach(shard -> gapMonitor.resetTimer(shard.key.modelId()));
+        log.committed().placement().of(worker.id).forEach(s -> gapMonitor.resetTimer(s.modelId()));
     }
 
-    /** Something happened to those who could help. */
-    void disturbedAll() {
-        models.forEach(gapWatch::disturbed);
+    /** Restarts all gap timers after a fault that may delay any recovery. */
+    void resetAllGapTimers() {
+        models.forEach(gapMonitor::resetTimer);
     }
 
-    /** What a coordinator that starts decides with. */
-    PlacementStrategy newPlanning() {
-        return planning.get();
+    PlacementStrategy newPlacementStrategy() {
+        return strategyFactory.get();
     }
 
     Scenario scenario() {
         return scenario;
     }
 
-    EventScheduler agenda() {
-        return agenda;
+    EventScheduler scheduler() {
+        return scheduler;
     }
 
     long nowMillis() {
-        return agenda.nowMillis();
+        return scheduler.nowMillis();
     }
 
     Trace trace() {
         return trace;
     }
 
-    SimulationStats tally() {
-        return tally;
+    SimulationStats stats() {
+        return stats;
     }
 
     Invariants invariants() {
@@ -395,33 +402,33 @@ final class World {
     }
 
     Policy policy() {
-        return log.newest().policy();
+        return log.committed().policy();
     }
 
     VirtualPublishers publishers() {
         return publishers;
     }
 
-    VirtualWorkload answers() {
-        return answers;
+    VirtualWorkload workload() {
+        return workload;
     }
 
     VirtualRing ring() {
         return ring;
     }
 
-    /** The time as engines want it. */
+    /** The virtual time in nanoseconds, for the engines. */
     long nowNanos() {
-        return TimeUnit.MILLISECONDS.toNanos(agenda.nowMillis());
+        return TimeUnit.MILLISECONDS.toNanos(scheduler.nowMillis());
     }
 
     /**
-     * Something came about that must never be. For code below which exceptions are caught: the run
-     * ends after this event.
+     * Reports a violation from code whose callers catch exceptions. The run ends after the current
+     * event.
      */
-    void broken(String sentence) {
-        if (broken == null) {
-            broken = new InvariantViolation(sentence);
+    void reportViolation(String message) {
+        if (violation == null) {
+            violation = new InvariantViolation(message);
         }
     }
 
@@ -430,6 +437,6 @@ final class World {
     }
 
     double simulatedSeconds() {
-        return (agenda.nowMillis() - START_MILLIS) / 1000.0;
+        return (scheduler.nowMillis() - START_MILLIS) / 1000.0;
     }
 }

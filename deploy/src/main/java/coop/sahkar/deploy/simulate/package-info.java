@@ -1,6 +1,7 @@
 /**
- * A pool in virtual time: the production placement, routing, liveness and reconciling against
- * workers, disks and a network that a seed makes up and breaks. The same seed gives the same run.
+ * Deterministic simulation of a pool in virtual time. Runs the production placement, routing,
+ * liveness and reconciliation code against simulated workers, disks and a network with injected
+ * faults. The same seed gives the same run.
  */
 @NullMarked
 package coop.sahkar.deploy.simulate;

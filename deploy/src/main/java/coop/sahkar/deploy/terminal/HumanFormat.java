@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.stream.Collectors;
 
-/** Amounts in the words people use. */
+/** Formats sizes, layer ranges and times for the terminal. */
 public final class HumanFormat {
     private static final String[] UNITS = {"B", "KiB", "MiB", "GiB", "TiB"};
 
@@ -24,7 +24,7 @@ public final class HumanFormat {
         return String.format(Locale.ROOT, unit == 0 ? "%.0f %s" : "%.1f %s", value, UNITS[unit]);
     }
 
-    /** Blocks as people count them, for example {@code 0-3, 6}; "none" when there are none. */
+    /** Inclusive layer ranges, for example {@code 0-3, 6}; "none" for an empty list. */
     public static String blocks(List<Span> spans) {
         return spans.isEmpty()
                 ? "none"
@@ -39,12 +39,12 @@ public final class HumanFormat {
     }
 
     /** For example {@code 2026-05-01T12:00:00Z}, from Unix time. */
-    public static String moment(long unixMillis) {
+    public static String timestamp(long unixMillis) {
         return Instant.ofEpochMilli(unixMillis).truncatedTo(ChronoUnit.SECONDS).toString();
     }
 
     /** For example {@code 3 s}, {@code 5 min}, {@code 2 h}, {@code 3 days}. */
-    public static String ago(long millis) {
+    public static String duration(long millis) {
         long seconds = millis / 1000;
         if (seconds < 120) {
             return seconds + " s";

@@ -8,8 +8,8 @@ import me.tongfei.progressbar.ProgressBarStyle;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One progress bar on stderr; where that is no terminal, a line when it begins. Safe to step from
- * several threads.
+ * A progress bar on stderr. If stderr is not a terminal, prints one line at the start instead. Safe
+ * to update from several threads.
  */
 public final class Progress implements AutoCloseable {
     private static final int WIDTH = 79;
@@ -23,25 +23,25 @@ public final class Progress implements AutoCloseable {
     }
 
     /** A bar that counts bytes. */
-    public static Progress ofBytes(String what, long total) {
+    public static Progress ofBytes(String label, long total) {
         return start(
-                what, total, total >= 10 * MIB ? "MiB" : "KiB", total >= 10 * MIB ? MIB : 1024);
+                label, total, total >= 10 * MIB ? "MiB" : "KiB", total >= 10 * MIB ? MIB : 1024);
     }
 
-    /** A bar that counts things. */
-    public static Progress of(String what, long total) {
-        return start(what, total, "", 1);
+    /** A bar that counts items. */
+    public static Progress of(String label, long total) {
+        return start(label, total, "", 1);
     }
 
-    private static Progress start(String what, long total, String unit, long unitSize) {
+    private static Progress start(String label, long total, String unit, long unitSize) {
         PrintStream err = System.err;
-        if (!StandardStreams.errorsAreTerminal()) {
-            err.println(what + " ...");
+        if (!StandardStreams.isStderrTerminal()) {
+            err.println(label + " ...");
             return new Progress(null);
         }
         return new Progress(
                 new ProgressBarBuilder()
-                        .setTaskName(what)
+                        .setTaskName(label)
                         .setInitialMax(Math.max(1, total))
                         .setStyle(ProgressBarStyle.COLORFUL_UNICODE_BLOCK)
                         .setUnit(unit.isEmpty() ? "" : " " + unit, unitSize)
@@ -51,26 +51,26 @@ public final class Progress implements AutoCloseable {
                         .build());
     }
 
-    public void at(long done) {
+    public void update(long done) {
         if (bar != null) {
             bar.stepTo(done);
         }
     }
 
-    /** The same with another total, which may only become known on the way. */
-    public void at(long done, long total) {
+    /** Also updates the total, which may not be known at the start. */
+    public void update(long done, long total) {
         if (bar != null) {
             bar.maxHint(Math.max(1, total));
             bar.stepTo(done);
         }
     }
 
-    /** Says something in a line of its own, without harm to the bar. */
-    public void remark(String line) {
+    /** Prints a line without corrupting the bar. */
+    public void printLine(String line) {
         if (bar == null) {
             System.err.println(line);
         } else {
-            // Back to the first column and clear: the bar draws itself anew below.
+            // Return to the first column and clear the line; the bar redraws itself below.
             System.err.print("\r\u001b[K" + line + "\n");
         }
     }

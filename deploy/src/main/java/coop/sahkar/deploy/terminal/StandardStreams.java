@@ -2,12 +2,12 @@ package coop.sahkar.deploy.terminal;
 
 import java.util.List;
 
-/** Which of the standard streams are a terminal, as the launcher found. */
+/** Tells which standard streams are terminals, as detected by the launcher script. */
 public final class StandardStreams {
     private static final List<String> TERMINALS =
             List.of(System.getProperty("sahkar.terminal", "").split(","));
 
-    /** Standard output's columns; of what is no terminal, any number. */
+    /** The width of stdout; unlimited if it is not a terminal. */
     private static final int COLUMNS = Integer.getInteger("sahkar.columns", Integer.MAX_VALUE);
 
     private StandardStreams() {}
@@ -16,11 +16,11 @@ public final class StandardStreams {
         return COLUMNS;
     }
 
-    public static boolean inputIsTerminal() {
+    public static boolean isStdinTerminal() {
         return TERMINALS.contains("in");
     }
 
-    public static boolean errorsAreTerminal() {
+    public static boolean isStderrTerminal() {
         return TERMINALS.contains("err");
     }
 }

@@ -5,8 +5,8 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * Rows in columns, for a terminal: padded, two spaces between, no lines. Where the terminal is too
- * narrow for them, a cell a line.
+ * A borderless text table with padded columns, two spaces apart. If the terminal is too narrow,
+ * prints one cell per line.
  */
 public final class Table {
     private static final String GAP = "  ";
@@ -20,7 +20,7 @@ public final class Table {
     /**
      * Adds a row.
      *
-     * @throws IllegalArgumentException if it has not as many cells as there are headings
+     * @throws IllegalArgumentException if the number of cells differs from the number of headings
      */
     public void row(Object... cells) {
         if (cells.length != rows.getFirst().size()) {
@@ -34,7 +34,7 @@ public final class Table {
         return toString(StandardStreams.columns());
     }
 
-    /** For a terminal of so many columns. */
+    /** Formats the table for a terminal of the given width. */
     String toString(int columns) {
         int[] widths = new int[rows.getFirst().size()];
         for (List<String> row : rows) {
@@ -43,7 +43,7 @@ public final class Table {
             }
         }
         if (Arrays.stream(widths).sum() + GAP.length() * (widths.length - 1) > columns) {
-            return cells();
+            return formatVertically();
         }
         StringBuilder text = new StringBuilder();
         for (List<String> row : rows) {
@@ -56,7 +56,7 @@ public final class Table {
         return text.toString();
     }
 
-    private String cells() {
+    private String formatVertically() {
         List<String> headings = rows.getFirst();
         int width = headings.stream().mapToInt(String::length).max().orElse(0);
         StringBuilder text = new StringBuilder();

@@ -1,4 +1,4 @@
-/** How things look on a terminal: progress, tables, sizes. */
+/** Terminal output: progress bars, tables and human-readable sizes. */
 @NullMarked
 package coop.sahkar.deploy.terminal;
 

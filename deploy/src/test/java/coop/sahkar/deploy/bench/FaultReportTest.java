@@ -15,7 +15,7 @@ class FaultReportTest {
     void otherWordsAreCountedAndRight() {
         FaultReport report = report(strike(true, SAME), strike(true, OTHER_WORDS));
 
-        assertThat(report.right()).isTrue();
+        assertThat(report.passed()).isTrue();
         assertThat(report.table())
                 .contains("in other words, from a token on where two were nearly even: 1")
                 .contains("even to 0.25 at the median and 0.25 at most");
@@ -27,12 +27,12 @@ class FaultReportTest {
 
     @Test
     void aTokenThatTheModelWouldNotHaveChosenIsNot() {
-        assertThat(report(strike(true, new Verdict.Wrong(3, 4))).right()).isFalse();
+        assertThat(report(strike(true, new Verdict.Wrong(3, 4))).passed()).isFalse();
     }
 
     @Test
     void anAnswerThatBrokeOffIsNot() {
-        assertThat(report(strike(false, SAME)).right()).isFalse();
+        assertThat(report(strike(false, SAME)).passed()).isFalse();
     }
 
     private static FaultReport report(FaultReport.Trial... strikes) {

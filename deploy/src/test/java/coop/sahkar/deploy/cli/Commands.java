@@ -10,7 +10,7 @@ import picocli.CommandLine.ParameterException;
 
 /** What {@code sahkar} takes, for tests of what is said about it. */
 public final class Commands {
-    private final CommandLine root = Sahkar.everything();
+    private final CommandLine root = Sahkar.fullCommandLine();
 
     /** Every command and command of a command, by its words, such as {@code coordinator init}. */
     public Map<String, CommandLine> all() {

@@ -20,37 +20,37 @@ class ConnectionDiagnosisTest {
 
     @ParameterizedTest
     @CsvSource({
-        "NO_SUCH_MACHINE, false, '', no machine is called",
-        "NOTHING_LISTENS, false, '', nothing listens there",
-        "SILENCE, true, '', firewall",
-        "STRANGER, true, '', something else listens",
-        "ENCRYPTED, false, '', speaks encrypted only",
-        "ENCRYPTED, true, '', running but not ready",
-        "ENCRYPTED, true, no leader, 'answers, but cannot do this now: no leader.'",
-        "OPEN, true, '', speaks unencrypted",
-        "OPEN, false, '', try again",
-        "OPEN, false, no leader, 'answers, but cannot do this now: no leader.'",
-        "OPEN_WITHOUT_MAJORITY, false, '', reaches no majority",
-        "OPEN_WITHOUT_MAJORITY, false, no majority in 8 s, no majority in 8 s"
+        "UNKNOWN_HOST, false, '', no machine is called",
+        "CONNECTION_REFUSED, false, '', nothing listens there",
+        "NO_RESPONSE, true, '', firewall",
+        "OTHER_SERVICE, true, '', something else listens",
+        "TLS, false, '', speaks encrypted only",
+        "TLS, true, '', running but not ready",
+        "TLS, true, no leader, 'answers, but cannot do this now: no leader.'",
+        "PLAINTEXT, true, '', speaks unencrypted",
+        "PLAINTEXT, false, '', try again",
+        "PLAINTEXT, false, no leader, 'answers, but cannot do this now: no leader.'",
+        "PLAINTEXT_NO_QUORUM, false, '', reaches no majority",
+        "PLAINTEXT_NO_QUORUM, false, no majority in 8 s, no majority in 8 s"
     })
     void eachCauseIsNamed(AddressProbe who, boolean encrypted, String itsWords, String named) {
         CoordinatorAddress at = new CoordinatorAddress("pool.example", 7311);
-        assertThat(ConnectionDiagnosis.sentence(at, who, encrypted, itsWords))
+        assertThat(ConnectionDiagnosis.describe(at, who, encrypted, itsWords))
                 .contains(named, "pool.example:7311")
                 .endsWith(".");
     }
 
     @ParameterizedTest
     @CsvSource({
-        "'HTTP/1.1 200 OK\r\n', OPEN",
-        "'HTTP/1.1 503 Service Unavailable\r\n', OPEN_WITHOUT_MAJORITY",
-        "'220 mail.example ready\r\n', STRANGER",
-        "'', STRANGER"
+        "'HTTP/1.1 200 OK\r\n', PLAINTEXT",
+        "'HTTP/1.1 503 Service Unavailable\r\n', PLAINTEXT_NO_QUORUM",
+        "'220 mail.example ready\r\n', OTHER_SERVICE",
+        "'', OTHER_SERVICE"
     })
     void whoListensIsToldByWhatItSays(String says, AddressProbe who) throws IOException {
         try (ServerSocket listener = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
             Thread.ofPlatform().daemon().start(() -> answer(listener, says));
-            assertThat(AddressProbe.at(at(listener.getLocalPort()), TestDefaults.TIME))
+            assertThat(AddressProbe.probe(at(listener.getLocalPort()), TestDefaults.TIME))
                     .isEqualTo(who);
         }
     }
@@ -71,7 +71,7 @@ class ConnectionDiagnosisTest {
     @Test
     void whereNothingListensEveryCommandSaysSo() {
         int port = closed.port();
-        assertThat(AddressProbe.at(at(port))).isEqualTo(AddressProbe.NOTHING_LISTENS);
+        assertThat(AddressProbe.probe(at(port))).isEqualTo(AddressProbe.CONNECTION_REFUSED);
         for (String command :
                 new String[] {"status", "models", "keys", "policy", "ledger", "workers", "usage"}) {
             Inside.Run run = Inside.run(Map.of(), command, "-c", "127.0.0.1:" + port);

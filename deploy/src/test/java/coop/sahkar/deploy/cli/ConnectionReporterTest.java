@@ -19,7 +19,7 @@ class ConnectionReporterTest {
     private final List<String> lines = new ArrayList<>();
     private final Queue<Runnable> looks = new ArrayDeque<>();
     private long now;
-    private AddressProbe found = AddressProbe.NOTHING_LISTENS;
+    private AddressProbe found = AddressProbe.CONNECTION_REFUSED;
 
     private ConnectionReporter missed(boolean encrypted) {
         return new ConnectionReporter(_ -> found, encrypted, looks::add, () -> now, lines::add);
@@ -33,42 +33,42 @@ class ConnectionReporterTest {
 
     @ParameterizedTest
     @CsvSource({
-        "NO_SUCH_MACHINE, false, check --coordinator",
-        "NOTHING_LISTENS, false, start it",
-        "SILENCE, false, firewall",
-        "STRANGER, false, check --coordinator",
-        "ENCRYPTED, false, --join TOKEN",
-        "OPEN, true, another folder with --data",
-        "OPEN, false, has not let this worker in yet",
-        "OPEN_WITHOUT_MAJORITY, false, start those that are down"
+        "UNKNOWN_HOST, false, check --coordinator",
+        "CONNECTION_REFUSED, false, start it",
+        "NO_RESPONSE, false, firewall",
+        "OTHER_SERVICE, false, check --coordinator",
+        "TLS, false, --join TOKEN",
+        "PLAINTEXT, true, another folder with --data",
+        "PLAINTEXT, false, has not let this worker in yet",
+        "PLAINTEXT_NO_QUORUM, false, start those that are down"
     })
     void eachCauseComesWithWhatHelps(AddressProbe who, boolean encrypted, String remedy) {
         found = who;
-        missed(encrypted).missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
+        missed(encrypted).onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
         look();
         assertThat(lines).singleElement().asString().contains(AT, remedy);
     }
 
     @Test
     void certificatesAreBlamedOnlyWhenOneWasRejected() {
-        found = AddressProbe.ENCRYPTED;
+        found = AddressProbe.TLS;
         ConnectionReporter missed = missed(true);
         for (String why : List.of(REFUSED, REFUSED, "it has not answered", "no leader")) {
-            missed.missed(AT, why, DetachCause.CONNECTION_LOST);
+            missed.onDetached(AT, why, DetachCause.CONNECTION_LOST);
             look();
         }
         assertThat(lines)
                 .as("a restarting coordinator")
                 .isNotEmpty()
                 .noneMatch(line -> line.contains("certificate"));
-        missed.missed(AT, "certificate_unknown", DetachCause.CERTIFICATE_REJECTED);
+        missed.onDetached(AT, "certificate_unknown", DetachCause.CERTIFICATE_REJECTED);
         look();
         assertThat(lines.getLast()).contains(AT, "sahkar identity list");
     }
 
     @Test
     void whatACoordinatorSaysIsToldInItsWords() {
-        missed(false).missed(AT, "its answers are garbled", DetachCause.REFUSED);
+        missed(false).onDetached(AT, "its answers are garbled", DetachCause.REFUSED);
         look();
         assertThat(lines).singleElement().asString().contains(AT, "its answers are garbled");
     }
@@ -78,7 +78,7 @@ class ConnectionReporterTest {
         ConnectionReporter missed = missed(false);
         long end = Duration.ofMinutes(11).toMillis();
         for (now = 0; now < end; now += 4_000) {
-            missed.missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
+            missed.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
             look();
         }
         assertThat(lines).hasSize(2);
@@ -88,13 +88,13 @@ class ConnectionReporterTest {
     @Test
     void anotherCauseIsToldAtOnceAndTheSameUnderAnotherNameIsNot() {
         ConnectionReporter missed = missed(false);
-        missed.missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
+        missed.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
         look();
-        missed.missed(AT, "it has not answered", DetachCause.CONNECTION_LOST);
+        missed.onDetached(AT, "it has not answered", DetachCause.CONNECTION_LOST);
         look();
         assertThat(lines).hasSize(1);
-        found = AddressProbe.SILENCE;
-        missed.missed(AT, "No route to host", DetachCause.CONNECTION_LOST);
+        found = AddressProbe.NO_RESPONSE;
+        missed.onDetached(AT, "No route to host", DetachCause.CONNECTION_LOST);
         look();
         assertThat(lines).hasSize(2);
     }
@@ -102,11 +102,11 @@ class ConnectionReporterTest {
     @Test
     void oneThatIsBackBeforeItWasLookedForIsNotWorthALine() {
         ConnectionReporter missed = missed(false);
-        missed.missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
-        missed.found(AT);
+        missed.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
+        missed.onAttached(AT);
         look();
         assertThat(lines).isEmpty();
-        missed.missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
+        missed.onDetached(AT, REFUSED, DetachCause.CONNECTION_LOST);
         look();
         assertThat(lines).as("lost again").hasSize(1);
     }

@@ -81,10 +81,10 @@ class DiagnosisTest {
         change("here", worker -> worker.clearShards());
         change("there", worker -> worker.clearShards());
         first(Urgency.NOW, "The pool refuses the certificate of worker/here of forest");
-        assertThat(findings().getFirst().mend()).contains("/data/worker/tls");
+        assertThat(findings().getFirst().remedy()).contains("/data/worker/tls");
         certificateEnds = NOW.minus(Duration.ofDays(3));
         first(Urgency.NOW, "worker/here of forest has expired");
-        assertThat(findings()).noneMatch(found -> found.fault() == FindingType.CERTIFICATE_REFUSED);
+        assertThat(findings()).noneMatch(found -> found.type() == FindingType.CERTIFICATE_REFUSED);
     }
 
     @Test
@@ -93,7 +93,7 @@ class DiagnosisTest {
         first(Urgency.NOW, "Coordinator alpha reaches no majority");
         unanswered = "The coordinator at 10.0.0.1:7311 speaks encrypted only.";
         first(Urgency.NOW, "The coordinator at 10.0.0.1:7311 speaks encrypted only");
-        assertThat(findings().getFirst().mend()).isEqualTo("sahkar doctor --ca FILE");
+        assertThat(findings().getFirst().remedy()).isEqualTo("sahkar doctor --ca FILE");
     }
 
     @Test
@@ -150,7 +150,7 @@ class DiagnosisTest {
                         "It needs 3 GB more.", "sahkar worker")
                 .forEach((why, mend) -> {
                     pool.getModelsBuilder(0).setExplanation(why);
-                    assertThat(findings().getFirst().mend()).contains(mend);
+                    assertThat(findings().getFirst().remedy()).contains(mend);
                 });
     }
 
@@ -176,7 +176,7 @@ class DiagnosisTest {
         first(Urgency.LATER, "each token makes a detour");
         change("here", worker -> worker.getHelloBuilder().setEndpoint("127.0.0.1:40112"));
         first(Urgency.LATER, "listens at 127.0.0.1:40112, where others do not reach it");
-        assertThat(findings().getFirst().mend()).contains("--listen ADDRESS");
+        assertThat(findings().getFirst().remedy()).contains("--listen ADDRESS");
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_DIRECT));
         change("here", worker -> worker.getHelloBuilder().setMemoryBytes(900 * GIB));
         first(Urgency.SOON, "promises 900.0 GiB of memory, and the machine has 8.0 GiB");
@@ -215,8 +215,8 @@ class DiagnosisTest {
     }
 
     private static void names(Finding finding, String what) {
-        assertThat(finding.what()).contains(what).doesNotEndWith(".").doesNotContain("{");
-        assertThat(finding.mend()).isNotBlank().doesNotContain("{");
+        assertThat(finding.message()).contains(what).doesNotEndWith(".").doesNotContain("{");
+        assertThat(finding.remedy()).isNotBlank().doesNotContain("{");
     }
 
     private List<Finding> findings() {

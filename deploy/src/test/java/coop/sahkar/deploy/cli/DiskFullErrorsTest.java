@@ -9,12 +9,14 @@ import org.junit.jupiter.api.Test;
 class DiskFullErrorsTest {
     @Test
     void aSentenceWithoutAPlaceGetsOneAndARemedy() {
-        assertThat(DiskFullErrors.unnamed("No space left on device")).isTrue();
-        assertThat(DiskFullErrors.unnamed("/srv/x: No space left on device")).isFalse();
-        assertThat(DiskFullErrors.unnamed("the port is taken")).isFalse();
+        assertThat(DiskFullErrors.lacksPath("No space left on device")).isTrue();
+        assertThat(DiskFullErrors.lacksPath("/srv/x: No space left on device")).isFalse();
+        assertThat(DiskFullErrors.lacksPath("the port is taken")).isFalse();
         // Nobody can write there: the system says that it has no room.
         Path full = Path.of("/proc/self/folder");
-        assertThat(DiskFullErrors.named("No space left on device", List.of(full, Path.of(""))))
+        assertThat(
+                        DiskFullErrors.withFullFolders(
+                                "No space left on device", List.of(full, Path.of(""))))
                 .isEqualTo(
                         "No space left on device: make room for %s, or name a folder on another disk with --data."
                                 .formatted(full));

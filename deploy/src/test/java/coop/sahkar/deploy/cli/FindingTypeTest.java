@@ -23,7 +23,7 @@ class FindingTypeTest {
             words = new String(stream.readAllBytes(), StandardCharsets.UTF_8);
         }
         Set<FindingType> shown = EnumSet.complementOf(EnumSet.copyOf(ONLY_A_REASON));
-        shown.removeIf(fault -> fault.where() == Finding.Scope.POOL);
+        shown.removeIf(fault -> fault.scope() == Finding.Scope.POOL);
         assertThat(shown)
                 .isNotEmpty()
                 .allSatisfy(fault -> assertThat(words).contains(" finding_" + fault.code() + ": "));

@@ -62,13 +62,14 @@ class JoinTokenOptionTest {
         X509Certificate own = forest.issue(name, key, List.of(), now, 60_000);
         JoinToken again =
                 JoinToken.of(List.of("a:1"), forest.certificate(), new byte[1], Role.WORKER);
-        assertThat(WorkerCommand.beginning(again, NodeMembership.in(folder))).contains("joining");
+        assertThat(WorkerCommand.startMessage(again, NodeMembership.load(folder)))
+                .contains("joining");
         NodeFolder.in(folder)
                 .keep(Credentials.of(pair.getPrivate(), own, forest.certificate()), List.of());
-        NodeMembership member = NodeMembership.in(folder);
-        assertThat(WorkerCommand.beginning(again, member))
+        NodeMembership member = NodeMembership.load(folder);
+        assertThat(WorkerCommand.startMessage(again, member))
                 .contains("has joined forest already, so the token is not used");
-        assertThat(WorkerCommand.beginning(JoinToken.parse(token), member)).contains("joining");
+        assertThat(WorkerCommand.startMessage(JoinToken.parse(token), member)).contains("joining");
     }
 
     @Test

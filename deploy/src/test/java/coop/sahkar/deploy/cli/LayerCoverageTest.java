@@ -23,10 +23,10 @@ class LayerCoverageTest {
         pool.addWorkers(worker("c", true, 0, 6, ShardState.SHARD_STATE_LOADING));
         pool.addWorkers(worker("d", false, 0, 6, SERVING));
         LayerCoverage holders = new LayerCoverage(pool.build());
-        assertThat(holders.onlyAt("a")).asString().isEqualTo("[blocks 0-1 of tiny]");
-        assertThat(holders.onlyAt("b")).asString().isEqualTo("[blocks 4-5 of tiny]");
-        assertThat(holders.onlyAt("c")).isEmpty();
-        assertThat(holders.single()).asString().isEqualTo("[blocks 0-1, 4-5 of tiny]");
+        assertThat(holders.servedOnlyBy("a")).asString().isEqualTo("[blocks 0-1 of tiny]");
+        assertThat(holders.servedOnlyBy("b")).asString().isEqualTo("[blocks 4-5 of tiny]");
+        assertThat(holders.servedOnlyBy("c")).isEmpty();
+        assertThat(holders.unreplicated()).asString().isEqualTo("[blocks 0-1, 4-5 of tiny]");
         assertThat(holders.missing()).isEmpty();
     }
 
@@ -47,19 +47,20 @@ class LayerCoverageTest {
         PoolStatus alone = pool(6).addWorkers(worker("a", true, 0, 6, SERVING)).build();
         PoolStatus both = alone.toBuilder().addWorkers(worker("b", true, 0, 4, SERVING)).build();
         PoolStatus left = pool(6).addWorkers(worker("b", true, 0, 4, SERVING)).build();
-        assertThat(DrainCommand.only(both, "b")).isEmpty();
-        assertThat(DrainCommand.only(both, "a").orElseThrow()).contains("blocks 4-5 of tiny");
-        assertThat(DrainCommand.left(Optional.of(both), Optional.of(alone), "b"))
+        assertThat(DrainCommand.unreplicatedWarning(both, "b")).isEmpty();
+        assertThat(DrainCommand.unreplicatedWarning(both, "a").orElseThrow())
+                .contains("blocks 4-5 of tiny");
+        assertThat(DrainCommand.resultMessage(Optional.of(both), Optional.of(alone), "b"))
                 .isEqualTo("It has left");
-        assertThat(DrainCommand.left(Optional.of(both), Optional.of(left), "a"))
+        assertThat(DrainCommand.resultMessage(Optional.of(both), Optional.of(left), "a"))
                 .startsWith("It has left, and nobody serves blocks 4-5 of tiny now");
-        assertThat(DrainCommand.left(Optional.of(both), Optional.of(both), "a"))
+        assertThat(DrainCommand.resultMessage(Optional.of(both), Optional.of(both), "a"))
                 .as("its end is not noticed yet")
                 .contains("blocks 4-5 of tiny");
-        assertThat(DrainCommand.left(Optional.of(left), Optional.of(left), "c"))
+        assertThat(DrainCommand.resultMessage(Optional.of(left), Optional.of(left), "c"))
                 .as("missing before, too")
                 .isEqualTo("It has left");
-        assertThat(DrainCommand.left(Optional.of(both), Optional.empty(), "a"))
+        assertThat(DrainCommand.resultMessage(Optional.of(both), Optional.empty(), "a"))
                 .contains("no coordinator answers");
     }
 

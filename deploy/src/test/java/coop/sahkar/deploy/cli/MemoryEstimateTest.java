@@ -49,7 +49,7 @@ class MemoryEstimateTest {
         for (WorkerStatus.Builder one : workers) {
             pool.addWorkers(one);
         }
-        return MemoryEstimate.sentence(model(grain), "large", pool.build());
+        return MemoryEstimate.describe(model(grain), "large", pool.build());
     }
 
     @Test
@@ -88,7 +88,7 @@ class MemoryEstimateTest {
                                         .setModelId("large@1")
                                         .setMemoryBytes(GIB))
                         .build();
-        assertThat(MemoryEstimate.sentence(model(1), "large", pool))
+        assertThat(MemoryEstimate.describe(model(1), "large", pool))
                 .endsWith("other models use 9.0 GiB. It answers once 3.0 GiB more are lent.");
     }
 

@@ -20,7 +20,7 @@ class MessageThrottleTest {
     void whatLastsIsSaidTheMoreSeldomTheLongerItLasts() {
         List<Long> saidAt = new ArrayList<>();
         for (long minute = 0; minute <= 5 * 24 * 60; minute++) {
-            if (seldom.say("no majority", minute * MINUTE).isPresent()) {
+            if (seldom.tryReport("no majority", minute * MINUTE).isPresent()) {
                 saidAt.add(minute);
             }
         }
@@ -32,17 +32,18 @@ class MessageThrottleTest {
 
     @Test
     void itTellsHowLongItHasBeenSo() {
-        assertThat(seldom.say("no majority", 5)).contains(Duration.ZERO);
-        assertThat(seldom.say("no majority", 9 * MINUTE)).isEmpty();
-        assertThat(seldom.say("no majority", 5 + 10 * MINUTE)).contains(Duration.ofMinutes(10));
+        assertThat(seldom.tryReport("no majority", 5)).contains(Duration.ZERO);
+        assertThat(seldom.tryReport("no majority", 9 * MINUTE)).isEmpty();
+        assertThat(seldom.tryReport("no majority", 5 + 10 * MINUTE))
+                .contains(Duration.ofMinutes(10));
     }
 
     @Test
     void whatIsNewOrComesBackIsSaidAtOnce() {
-        assertThat(seldom.say("no majority", 0)).isPresent();
-        assertThat(seldom.say("disk full", 1)).isPresent();
-        assertThat(seldom.say("no majority", 2)).isEmpty();
-        assertThat(seldom.say("no majority", 2 + 10 * MINUTE)).contains(Duration.ZERO);
+        assertThat(seldom.tryReport("no majority", 0)).isPresent();
+        assertThat(seldom.tryReport("disk full", 1)).isPresent();
+        assertThat(seldom.tryReport("no majority", 2)).isEmpty();
+        assertThat(seldom.tryReport("no majority", 2 + 10 * MINUTE)).contains(Duration.ZERO);
     }
 
     @Test
@@ -59,7 +60,7 @@ class MessageThrottleTest {
         LoggingEvent event =
                 new LoggingEvent(
                         "",
-                        new LoggerContext().getLogger(Logging.OURS),
+                        new LoggerContext().getLogger(Logging.SAHKAR_LOGGER),
                         level,
                         message,
                         null,

@@ -136,7 +136,7 @@ class ModelLocatorTest {
         Path refs = Files.createDirectories(folder.resolve(repository + "refs"));
         Files.writeString(refs.resolve("main"), "b".repeat(40));
         try (ModelOrigin found = open(folder.toString())) {
-            assertThat(found.model().what()).contains("b".repeat(40));
+            assertThat(found.model().displayName()).contains("b".repeat(40));
             assertThat(found.defaultName()).isEqualTo("tiny-1b-f16");
         }
         assertThat(nameOf(repository + "snapshots/" + "a".repeat(40))).isEqualTo("tiny-1b-f16");

@@ -16,16 +16,16 @@ class ResourceOfferTest {
     @Test
     void whatIsThereIsLentAsItIsSaid() {
         ResourceOffer said = new ResourceOffer(7 * GIB, 4);
-        assertThat(said.on(SMALL, 4, false, notes::add)).isEqualTo(said);
+        assertThat(said.clampTo(SMALL, 4, false, notes::add)).isEqualTo(said);
         ResourceOffer nothing = new ResourceOffer(null, null);
-        assertThat(nothing.on(SMALL, 4, false, notes::add)).isEqualTo(nothing);
+        assertThat(nothing.clampTo(SMALL, 4, false, notes::add)).isEqualTo(nothing);
         assertThat(notes).isEmpty();
     }
 
     @Test
     void whatIsNotThereIsCorrectedAndSaid() {
-        ResourceOffer lent = new ResourceOffer(900 * GIB, 64).on(SMALL, 4, false, notes::add);
-        assertThat(lent).isEqualTo(new ResourceOffer(SMALL.sensibleMemoryBytes(), 4));
+        ResourceOffer lent = new ResourceOffer(900 * GIB, 64).clampTo(SMALL, 4, false, notes::add);
+        assertThat(lent).isEqualTo(new ResourceOffer(SMALL.defaultLentBytes(), 4));
         assertThat(notes).hasSize(2);
         assertThat(notes.get(0)).contains("8.0 GiB", "900.0 GiB", "3.5 GiB");
         assertThat(notes.get(1)).contains("4 processors", "64");
@@ -34,7 +34,7 @@ class ResourceOfferTest {
     @Test
     void memoryOfGraphicsCardsMayBeMeant() {
         ResourceOffer said = new ResourceOffer(24 * GIB, 2);
-        assertThat(said.on(SMALL, 4, true, notes::add)).isEqualTo(said);
+        assertThat(said.clampTo(SMALL, 4, true, notes::add)).isEqualTo(said);
         assertThat(notes).isEmpty();
     }
 }

@@ -162,7 +162,7 @@ class SahkarTest {
     @Test
     void allOtherCommandsPrintJsonForPrograms() {
         Set<String> without =
-                Sahkar.everything().getSubcommands().entrySet().stream()
+                Sahkar.fullCommandLine().getSubcommands().entrySet().stream()
                         .filter(command ->
                                 command.getValue().getCommandSpec().findOption("--json") == null)
                         .map(Map.Entry::getKey)
@@ -236,8 +236,8 @@ class SahkarTest {
         Path settings = Files.writeString(folder.resolve("s"), "chat-template = ~/absent.jinja");
         String home = System.getProperty("user.home");
         assertThat(run("version", "--config", "~/absent.s").err()).contains(home + "/absent.s");
-        assertThat(XdgFolders.atHome("~/x")).isEqualTo(home + "/x");
-        assertThat(XdgFolders.atHome("~x/~")).isEqualTo("~x/~");
+        assertThat(XdgFolders.expandHome("~/x")).isEqualTo(home + "/x");
+        assertThat(XdgFolders.expandHome("~x/~")).isEqualTo("~x/~");
         assertThat(
                         runIsolated(
                                         "publish",

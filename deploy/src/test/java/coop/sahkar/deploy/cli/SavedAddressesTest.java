@@ -21,13 +21,15 @@ class SavedAddressesTest {
 
     @Test
     void aNodeListensWhereItDidWhenNobodySaysOtherwise() {
-        assertThat(SavedAddresses.of(data, null, List.of(), USUAL).listen()).isEqualTo(USUAL);
-        SavedAddresses.of(data, LAN, List.of("pool.example:7311"), USUAL).at(7400).write(data);
+        assertThat(SavedAddresses.resolve(data, null, List.of(), USUAL).listen()).isEqualTo(USUAL);
+        SavedAddresses.resolve(data, LAN, List.of("pool.example:7311"), USUAL)
+                .withPort(7400)
+                .write(data);
 
-        SavedAddresses again = SavedAddresses.of(data, null, List.of(), USUAL);
+        SavedAddresses again = SavedAddresses.resolve(data, null, List.of(), USUAL);
         assertThat(again.listen()).isEqualTo(LAN);
         assertThat(again.advertised()).containsExactly("pool.example:7311");
-        assertThat(again.recalled()).isTrue();
+        assertThat(again.restored()).isTrue();
     }
 
     @Test
@@ -41,23 +43,23 @@ class SavedAddressesTest {
 
     @Test
     void whatIsSaidGoesBeforeWhatWas() {
-        SavedAddresses.of(data, LAN, List.of("pool.example:7311"), USUAL).write(data);
-        assertThat(SavedAddresses.of(data, LAN, List.of(), USUAL).advertised())
+        SavedAddresses.resolve(data, LAN, List.of("pool.example:7311"), USUAL).write(data);
+        assertThat(SavedAddresses.resolve(data, LAN, List.of(), USUAL).advertised())
                 .containsExactly("pool.example:7311");
-        assertThat(SavedAddresses.of(data, null, List.of("other:1"), USUAL).advertised())
+        assertThat(SavedAddresses.resolve(data, null, List.of("other:1"), USUAL).advertised())
                 .containsExactly("other:1");
         Endpoint moved = new Endpoint("::1", 7400);
-        SavedAddresses elsewhere = SavedAddresses.of(data, moved, List.of(), USUAL);
+        SavedAddresses elsewhere = SavedAddresses.resolve(data, moved, List.of(), USUAL);
         assertThat(elsewhere.advertised()).as("told of another address").isEmpty();
         elsewhere.write(data);
-        assertThat(SavedAddresses.of(data, null, List.of(), USUAL).listen()).isEqualTo(moved);
+        assertThat(SavedAddresses.resolve(data, null, List.of(), USUAL).listen()).isEqualTo(moved);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "listen=", "listen=here", "advertise=pool.example:1", "\\u00"})
     void aFileThatSaysNothingIsNamed(String content) throws IOException {
         Path file = Files.writeString(data.resolve("addresses"), content);
-        assertThatThrownBy(() -> SavedAddresses.of(data, null, List.of(), USUAL))
+        assertThatThrownBy(() -> SavedAddresses.resolve(data, null, List.of(), USUAL))
                 .isInstanceOf(CommandFailure.class)
                 .hasMessageContainingAll(file.toString(), "--listen");
     }

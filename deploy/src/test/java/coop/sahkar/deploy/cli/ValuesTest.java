@@ -63,13 +63,13 @@ class ValuesTest {
         "[::1]:7300, [::1]:7300"
     })
     void coordinatorsAreFoundByWhatTheySayOfThemselves(String text, String shown) {
-        assertThat(CoordinatorAddressParser.read(text)).hasToString(shown);
+        assertThat(CoordinatorAddressParser.parse(text)).hasToString(shown);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "http://", "host:x", "http://host/page", "ftp://host:80", "a b"})
     void otherAddressesAreNoCoordinators(String text) {
-        assertThatThrownBy(() -> CoordinatorAddressParser.read(text))
+        assertThatThrownBy(() -> CoordinatorAddressParser.parse(text))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("host:port");
     }
@@ -86,7 +86,7 @@ class ValuesTest {
     void endpointsAreRead(String text, String shown, boolean loopback) {
         Endpoint endpoint = new Endpoint.Converter().convert(text);
         assertThat(endpoint).hasToString(shown);
-        assertThat(endpoint.loopback()).isEqualTo(loopback);
+        assertThat(endpoint.isLoopback()).isEqualTo(loopback);
     }
 
     @ParameterizedTest
@@ -99,7 +99,7 @@ class ValuesTest {
         "[2001:db8::1]:7400, 2001:db8::1"
     })
     void aWorkersNameIsTakenAsPeopleCopyIt(String text, String name, @TempDir Path folder) {
-        assertThat(advertised(text).recall(folder).advertised()).containsExactly(name);
+        assertThat(advertised(text).resolveWithSaved(folder).advertised()).containsExactly(name);
         assertThat(advertised(text).advertised()).isEqualTo(name);
     }
 
@@ -116,19 +116,19 @@ class ValuesTest {
     void whoPublishesListensWhereTheCoordinatorSeesIt() throws IOException {
         NetworksHere.orSkip("non-loopback addresses");
         try (NamespaceNetwork network = NamespaceNetwork.create()) {
-            assertPublisherChooses(network.here());
+            assertPublisherChooses(network.localAddress());
         }
     }
 
     private static void assertPublisherChooses(String host) {
         List<String> notes = new ArrayList<>();
         ListenOptions listen = new ListenOptions();
-        listen.facing(new CoordinatorAddress("127.0.0.1", 7311), true, notes::add);
-        listen.facing(new CoordinatorAddress(host, 7311), false, notes::add);
-        assertThat(listen.at()).isEqualTo(new Endpoint("127.0.0.1", 0));
+        listen.defaultToAddressFacing(new CoordinatorAddress("127.0.0.1", 7311), true, notes::add);
+        listen.defaultToAddressFacing(new CoordinatorAddress(host, 7311), false, notes::add);
+        assertThat(listen.listen()).isEqualTo(new Endpoint("127.0.0.1", 0));
         assertThat(notes).singleElement().asString().contains("--listen " + host + ":0");
-        listen.facing(new CoordinatorAddress(host, 7311), true, notes::add);
-        assertThat(listen.at()).isEqualTo(new Endpoint(host, 0));
+        listen.defaultToAddressFacing(new CoordinatorAddress(host, 7311), true, notes::add);
+        assertThat(listen.listen()).isEqualTo(new Endpoint(host, 0));
         assertThat(notes).hasSize(1);
     }
 
@@ -177,11 +177,12 @@ class ValuesTest {
     @Test
     void anOriginIsWrittenAsBrowsersNameIt() {
         List<String> notes = new ArrayList<>();
-        assertThat(CoordinatorRunner.origin(" HTTPS://Example.org/ ", notes::add))
+        assertThat(CoordinatorRunner.normalizeOrigin(" HTTPS://Example.org/ ", notes::add))
                 .isEqualTo("https://example.org");
-        assertThat(CoordinatorRunner.origin("*", notes::add)).isEqualTo("*");
+        assertThat(CoordinatorRunner.normalizeOrigin("*", notes::add)).isEqualTo("*");
         assertThat(notes).isEmpty();
-        assertThat(CoordinatorRunner.origin("example.org", notes::add)).isEqualTo("example.org");
+        assertThat(CoordinatorRunner.normalizeOrigin("example.org", notes::add))
+                .isEqualTo("example.org");
         assertThat(notes).singleElement().asString().contains("'example.org' is no origin such as");
     }
 }

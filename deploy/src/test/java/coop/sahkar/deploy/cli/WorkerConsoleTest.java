@@ -15,12 +15,12 @@ class WorkerConsoleTest {
     /** A forwarded port is no help to a worker that listens to its own machine only. */
     @Test
     void aDonorHearsHowOthersWouldComeDirectly() {
-        screen.ready(self("127.0.0.1:40112"));
-        screen.relayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
+        screen.onReady(self("127.0.0.1:40112"));
+        screen.onRelayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
         assertThat(lines.getLast())
                 .endsWith("That is slower; with --listen 127.0.0.1:7400 they may come directly");
-        screen.ready(self("home.example:7400"));
-        screen.relayed("127.0.0.1:7311", "nobody answers at home.example:7400");
+        screen.onReady(self("home.example:7400"));
+        screen.onRelayed("127.0.0.1:7311", "nobody answers at home.example:7400");
         assertThat(lines.getLast())
                 .endsWith("That is slower; --advertise and a forwarded port help");
     }

@@ -60,7 +60,7 @@ class CoordinatorFaultsIT {
                 new CoordinatorFaultBench(pool, READERS, TOKENS, new Random(1), steps::add)
                         .run(new CoordinatorFaultBench.Campaign(false, ROUNDS, MOST, 1, 1));
 
-        assertThat(report.whole()).as("%s%n%s", report.table(), steps).isTrue();
+        assertThat(report.passed()).as("%s%n%s", report.table(), steps).isTrue();
         JsonNode values = json.valueToTree(report.values());
         assertThat(values.get("rounds").asInt()).isEqualTo(ROUNDS);
         assertThat(values.get("leaders_killed").asInt()).isEqualTo(ROUNDS / 2);

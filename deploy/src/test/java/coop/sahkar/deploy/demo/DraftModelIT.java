@@ -65,12 +65,12 @@ class DraftModelIT {
         try (DemoPool pool = DemoPool.start(Policy.DEFAULT, null, TestDefaults.TIME)) {
             DemoPool.WorkerConfig crew = new DemoPool.WorkerConfig(3, 1, 0, true, null);
             pool.serve(Distribution.launcher(), model, crew, 3, _ -> {});
-            pool.delay(DELAY_MILLIS);
+            pool.setDelay(DELAY_MILLIS);
             JsonNode before = ask(pool);
             assertThat(guessed(before)).isLessThan(TOKENS / 4);
 
             Path small = model.resolveSibling("sahkar-tiny-draft-F16.gguf");
-            try (DemoDraftModel _ = DemoDraftModel.give(pool, small)) {
+            try (DemoDraftModel _ = DemoDraftModel.publish(pool, small)) {
                 // The head may still be loading the draft model. Other text fails at once.
                 await("a response with accepted drafts")
                         .until(() -> {

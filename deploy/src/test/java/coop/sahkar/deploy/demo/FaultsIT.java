@@ -39,7 +39,7 @@ class FaultsIT {
     @Test
     @CampaignOnly
     void answersOutliveLinksThatAreCutOneWay() throws Exception {
-        Optional<String> obstacle = NamespaceNetwork.obstacle();
+        Optional<String> obstacle = NamespaceNetwork.unavailableReason();
         assumeTrue(obstacle.isEmpty(), () -> "cuts of the network: " + obstacle.get());
 
         JsonNode report =

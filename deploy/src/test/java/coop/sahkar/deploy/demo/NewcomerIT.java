@@ -52,7 +52,7 @@ class NewcomerIT {
             newcomer.signal("CONT");
             await("two members")
                     .until(() -> {
-                        assertThat(newcomer.alive()).as(newcomer::lastWords).isTrue();
+                        assertThat(newcomer.isAlive()).as(newcomer::outputTail).isTrue();
                         return pool.group("c1").map(GroupReply::getMembersCount).orElse(0) == 2;
                     });
         }

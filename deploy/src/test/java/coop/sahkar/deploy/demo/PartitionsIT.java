@@ -42,18 +42,20 @@ class PartitionsIT {
             pool.add("c3");
 
             PartitionReport latest = run(pool, internet, PartitionBench.ReadMode.LATEST, 1);
-            assertThat(latest.judgement().linearizable())
+            assertThat(latest.checkResult().linearizable())
                     .as("%s%n%s", latest.table(), steps)
                     .isTrue();
-            assertThat(latest.cuts()).hasSize(1);
+            assertThat(latest.partitions()).hasSize(1);
             assertThat(latest.calls().acknowledged()).isGreaterThan(CLIENTS);
             assertThat(latest.table()).contains(": linearizable");
 
             PartitionReport local = run(pool, internet, PartitionBench.ReadMode.LOCAL, 1);
-            for (int more = 2; more <= MOST_CUTS && local.judgement().faults().isEmpty(); more++) {
+            for (int more = 2;
+                    more <= MOST_CUTS && local.checkResult().violations().isEmpty();
+                    more++) {
                 local = run(pool, internet, PartitionBench.ReadMode.LOCAL, more);
             }
-            assertThat(local.judgement().faults())
+            assertThat(local.checkResult().violations())
                     .as("a leader that is cut off tells the past: %s%n%s", local.table(), steps)
                     .isNotEmpty()
                     .allMatch(fault -> fault.contains(" reads "));

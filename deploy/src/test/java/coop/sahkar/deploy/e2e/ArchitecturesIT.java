@@ -71,7 +71,7 @@ class ArchitecturesIT {
                 List.of(System.getProperty("sahkar.test.architectures", usual).split(","));
         return Arrays.stream(Architecture.values())
                 .filter(one ->
-                        one.mayBeCut() && (named.contains("all") || named.contains(one.id())));
+                        one.isSplittable() && (named.contains("all") || named.contains(one.id())));
     }
 
     @BeforeAll

@@ -70,7 +70,7 @@ class EncryptedPoolIT {
 
     /** Adds a machine to the network and returns its address. */
     private String addMachine(String name) throws IOException {
-        network.join(name);
+        network.addHost(name);
         return network.address(name);
     }
 
@@ -108,7 +108,7 @@ class EncryptedPoolIT {
     private ProcessBuilder commandOn(String machine, List<String> arguments) throws IOException {
         ProcessBuilder builder = new Distribution(scratch).command(arguments);
         builder.environment().put("SAHKAR_TIMEOUT_FACTOR", Integer.toString(TIMEOUT_FACTOR));
-        return builder.command(network.inside(machine, builder.command()));
+        return builder.command(network.inNamespace(machine, builder.command()));
     }
 
     /** Starts a node and returns the file with its output. */

@@ -45,7 +45,7 @@ class GemmaIT {
         NetworksHere.orSkip("links between separate machines");
         Path file = fetchOrSkip();
         try (NamespaceNetwork internet = NamespaceNetwork.create();
-                TestPool pool = TestPool.start(scratch, internet.here());
+                TestPool pool = TestPool.start(scratch, internet.localAddress());
                 WholeModel whole = new WholeModel(file, scratch)) {
             for (int i = 1; i <= STAGES; i++) {
                 startWorker(pool, internet, "worker-" + i);
@@ -67,7 +67,7 @@ class GemmaIT {
                                         .distinct())
                         .hasSize(STAGES);
                 assertThat(completion.text()).isNotBlank();
-                assertThat(verdict.right()).as("%s: %s", verdict, completion.text()).isTrue();
+                assertThat(verdict.isPlausible()).as("%s: %s", verdict, completion.text()).isTrue();
             }
             assertThat(pool.status().getRepairs().getLastList()).isEmpty();
         }
@@ -76,10 +76,10 @@ class GemmaIT {
     /** Starts a worker without the codec setting that other test pools use. */
     private static void startWorker(TestPool pool, NamespaceNetwork internet, String id)
             throws IOException {
-        internet.join(id);
+        internet.addHost(id);
         pool.startWorkerIn(
                 command ->
-                        internet.inside(
+                        internet.inNamespace(
                                 id,
                                 Stream.concat(
                                                 Stream.of("env", "-u", "SAHKAR_CODEC"),

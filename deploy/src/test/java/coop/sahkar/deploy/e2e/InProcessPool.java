@@ -41,7 +41,9 @@ final class InProcessPool extends Pool {
             Member member =
                     new Member(
                             coordinator,
-                            Gateway.start(coordinator, GatewayOptions.defaults().at(LOOPBACK, 0)));
+                            Gateway.start(
+                                    coordinator,
+                                    GatewayOptions.defaults().withAddress(LOOPBACK, 0)));
             coordinator.announce(member.address());
             return member;
         }
@@ -74,7 +76,7 @@ final class InProcessPool extends Pool {
 
     /** Adds a coordinator, and waits until all coordinators know each other's gateways. */
     void addCoordinator(String id) {
-        members.add(Member.start(options(scratch(), id).joining(address()), time));
+        members.add(Member.start(options(scratch(), id).withJoinAddress(address()), time));
         for (Member member : members) {
             await("all gateways to be known")
                     .until(() -> member.coordinator().gateways().containsAll(gateways()));
@@ -121,7 +123,7 @@ final class InProcessPool extends Pool {
                         .memoryBytes(WORKER_MEMORY_BYTES)
                         .decodeBytesPerSecond(WORKER_SPEED)
                         .build();
-        return WorkerNode.start(options, WorkerListener.SILENT, time);
+        return WorkerNode.start(options, WorkerListener.NONE, time);
     }
 
     /** The clock of all nodes. */
@@ -160,7 +162,7 @@ final class InProcessPool extends Pool {
     public void close() {
         time.resume();
         super.close();
-        workers.forEach(WorkerNode::hurry);
+        workers.forEach(WorkerNode::abortDrain);
         workers.forEach(WorkerNode::close);
         members.forEach(member -> member.gateway().close());
         time.advance(USAGE_POSTED_WITHIN); // while the coordinators still have a quorum

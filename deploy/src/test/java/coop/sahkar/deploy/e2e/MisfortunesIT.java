@@ -227,7 +227,8 @@ class MisfortunesIT {
     private PublishOptions options(NamespaceNetwork internet) {
         return PublishOptions.local(
                         machines.stream().map(PoolMachine::gateway).toList(), TestDefaults.TIME)
-                .withBind(new InetSocketAddress(internet.here(), 0), internet.here());
+                .withBind(
+                        new InetSocketAddress(internet.localAddress(), 0), internet.localAddress());
     }
 
     private String publish(NamespaceNetwork internet, InferenceClient client, Path model)

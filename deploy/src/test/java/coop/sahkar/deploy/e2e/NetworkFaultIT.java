@@ -87,9 +87,9 @@ class NetworkFaultIT {
     @Test
     void anAnswerOutlivesWhateverTheNetworkDoes() throws Exception {
         try (NamespaceNetwork internet = NamespaceNetwork.create();
-                TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.here())) {
+                TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.localAddress())) {
             for (int i = 1; i <= 6; i++) {
-                internet.join("worker-" + i);
+                internet.addHost("worker-" + i);
                 start(pool, internet, "worker-" + i);
             }
             pool.awaitPresent(6);
@@ -113,22 +113,22 @@ class NetworkFaultIT {
     void aDelayIsNoFault() throws Exception {
         List<LatencyProxy> ways = new ArrayList<>();
         try (NamespaceNetwork internet = NamespaceNetwork.create();
-                TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.here())) {
+                TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.localAddress())) {
             for (int i = 1; i <= 3; i++) {
                 String id = "worker-" + i;
-                internet.join(id);
+                internet.addHost(id);
                 int port = FIRST_PORT + i;
                 ways.add(
                         LatencyProxy.open(
-                                internet.here(),
+                                internet.localAddress(),
                                 new InetSocketAddress(internet.address(id), port)));
-                start(pool, internet, id, port, "--advertise", internet.here());
+                start(pool, internet, id, port, "--advertise", internet.localAddress());
             }
             pool.awaitPresent(3);
             pool.publish(Distribution.bundledModel(), 3);
             String unbroken = ask(pool, _ -> {}).text();
 
-            Answer delayed = ask(pool, _ -> ways.forEach(way -> way.takes(DELAY_MILLIS)));
+            Answer delayed = ask(pool, _ -> ways.forEach(way -> way.setDelayMillis(DELAY_MILLIS)));
             Answer slow = ask(pool, _ -> {});
             // A busy machine can hold up a worker as long as a lost one is silent.
             await("an answer without a repair")
@@ -163,7 +163,7 @@ class NetworkFaultIT {
                 assertThat(
                                 strike(
                                         "cable of stage " + victim,
-                                        route -> internet.pull(route.get(victim))))
+                                        route -> internet.unplug(route.get(victim))))
                         .isPositive();
             }
         }
@@ -184,7 +184,7 @@ class NetworkFaultIT {
 
         /** What is broken stays so: the next answers begin in a broken network. */
         void lasting() throws Exception {
-            lasts("cable of stage 0 stays out", route -> internet.pull(route.getFirst()));
+            lasts("cable of stage 0 stays out", route -> internet.unplug(route.getFirst()));
             lasts("drop 1 → 2 stays", route -> internet.drop(route.get(1), route.get(2)));
             lasts("drop 2 → 1 stays", route -> internet.drop(route.get(2), route.get(1)));
         }
@@ -216,7 +216,7 @@ class NetworkFaultIT {
                 for (int i = 0; i < OTHER_READERS; i++) {
                     others.add(readers.submit(() -> ask(pool, _ -> {})));
                 }
-                Answer struck = ask(pool, route -> internet.pull(route.get(1)));
+                Answer struck = ask(pool, route -> internet.unplug(route.get(1)));
                 for (Future<Answer> other : others) {
                     assertThat(other.get().text()).isEqualTo(unbroken);
                 }
@@ -241,9 +241,9 @@ class NetworkFaultIT {
         }
 
         void gateway() throws Exception {
-            assertThat(strike("drop 0 → gateway", route -> internet.dropToHere(route.getFirst())))
+            assertThat(strike("drop 0 → gateway", route -> internet.dropToLocal(route.getFirst())))
                     .isPositive();
-            strike("drop gateway → 0", route -> internet.dropFromHere(route.getFirst()));
+            strike("drop gateway → 0", route -> internet.dropFromLocal(route.getFirst()));
         }
 
         void processes() throws Exception {
@@ -322,7 +322,7 @@ class NetworkFaultIT {
         arguments.add("--expose-without-encryption");
         arguments.addAll(List.of(more));
         pool.startWorkerIn(
-                command -> internet.inside(id, command), id, arguments.toArray(String[]::new));
+                command -> internet.inNamespace(id, command), id, arguments.toArray(String[]::new));
     }
 
     private static Answer ask(TestPool pool, Blow blow) throws Exception {

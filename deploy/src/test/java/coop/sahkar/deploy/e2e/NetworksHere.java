@@ -15,7 +15,7 @@ public final class NetworksHere {
      * @param what is not tested then
      */
     public static void orSkip(String what) {
-        Optional<String> obstacle = NamespaceNetwork.obstacle();
+        Optional<String> obstacle = NamespaceNetwork.unavailableReason();
         assumeTrue(
                 obstacle.isEmpty(),
                 () ->

@@ -118,7 +118,7 @@ class PairCollectorIT {
         int killed = 0;
         for (int stage = 2; stage > 0; stage--) {
             MultiTurnBench.Turn before = bench.run(HISTORY_TOKENS, 1).getFirst();
-            RouteStage dead = before.answer().answering().route().get(stage);
+            RouteStage dead = before.completion().answering().route().get(stage);
             if (!spared(dead)) {
                 continue; // it takes a new placement to go on, and a request is refused till then
             }
@@ -126,7 +126,7 @@ class PairCollectorIT {
             pool().node(dead.workerId()).kill();
             MultiTurnBench.Turn next = bench.turn(goOn(before));
             assertThat(next.cachedTokens())
-                    .as(() -> "%s, then %s".formatted(before.answer(), next.answer()))
+                    .as(() -> "%s, then %s".formatted(before.completion(), next.completion()))
                     .isGreaterThan(before.promptTokens());
             assertSameAnew(bench, next);
             pool().startWorker(dead.workerId());

@@ -103,7 +103,7 @@ abstract class Pool implements AutoCloseable {
         await("the current feature level")
                 .until(() ->
                         cluster.group(GroupRequest.getDefaultInstance()).getLevel()
-                                == FeatureLevel.KNOWN);
+                                == FeatureLevel.SUPPORTED);
     }
 
     /** The current ledger, with its postings. */

@@ -80,7 +80,7 @@ final class PoolMachine implements AutoCloseable {
         this.internet = internet;
         this.scratch = scratch;
         this.sahkar = new Distribution(scratch).withDefaultTimeouts();
-        internet.join(id);
+        internet.addHost(id);
         this.data = scratch.resolve(id);
         this.disk = SmallDisk.mount(data, diskKilobytes);
         this.clock = WrongClock.of(scratch.resolve(id + ".clock"));
@@ -88,7 +88,7 @@ final class PoolMachine implements AutoCloseable {
 
     private ProcessBuilder inside(List<String> arguments) throws IOException {
         ProcessBuilder builder = sahkar.command(arguments);
-        builder.command(internet.inside(id, builder.command()));
+        builder.command(internet.inNamespace(id, builder.command()));
         clock.shownTo(builder);
         return builder;
     }
@@ -160,13 +160,13 @@ final class PoolMachine implements AutoCloseable {
 
     /** The machine gets another address, and its operator tells the worker. */
     synchronized void move() throws IOException, InterruptedException {
-        String address = internet.move(id);
+        String address = internet.changeAddress(id);
         worker.kill();
         worker.start("--listen", address + ":7400");
     }
 
     void moveBack() throws IOException {
-        internet.moveBack(id);
+        internet.restoreAddress(id);
     }
 
     void fillDisk() throws IOException {

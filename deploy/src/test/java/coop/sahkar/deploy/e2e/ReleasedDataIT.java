@@ -192,7 +192,7 @@ class ReleasedDataIT {
 
     @Test
     void format1HasAnOpenProposal() throws IOException {
-        assertThat(readBackup(FORMAT_1, "backup").assembly().open())
+        assertThat(readBackup(FORMAT_1, "backup").assembly().openProposals())
                 .singleElement()
                 .satisfies(proposal -> {
                     assertThat(proposal.id()).isEqualTo(FORMAT_1.proposal());
@@ -210,7 +210,7 @@ class ReleasedDataIT {
         PoolState automatic = readBackup(FORMAT_2, AUTOMATIC_BACKUP);
         assertThat(automatic.settings().all()).containsAllEntriesOf(FORMAT_2.policy());
         assertThat(automatic.cluster().level()).isEqualTo(12);
-        assertThat(KnownCoordinators.in(FORMAT_2.resolve("data/worker")).all())
+        assertThat(KnownCoordinators.load(FORMAT_2.resolve("data/worker")).all())
                 .containsExactly("127.0.0.1:7511");
     }
 
@@ -249,7 +249,9 @@ class ReleasedDataIT {
         try (ManualTime time = new ManualTime(LATER, TestDefaults.TIMEOUT_FACTOR).resume();
                 Coordinator coordinator = Coordinator.start(options, time);
                 Gateway gateway =
-                        Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0))) {
+                        Gateway.start(
+                                coordinator,
+                                GatewayOptions.defaults().withAddress("127.0.0.1", 0))) {
             String address = "127.0.0.1:" + gateway.port();
             coordinator.announce(address);
             test.accept(address);

@@ -149,7 +149,7 @@ class RollingUpgradeIT {
                                 "the upgrade of a pool that answers"));
         begin(released);
         int level = machines.getFirst().group().getLevel();
-        assertThat(level).isLessThan(FeatureLevel.KNOWN);
+        assertThat(level).isLessThan(FeatureLevel.SUPPORTED);
         try (InferenceClient client = InferenceClient.connect(gateways().toArray(String[]::new))) {
             String model = publish(client);
             String key = find(KEY, run("keys", "create", "--account", "asha"));
@@ -173,7 +173,7 @@ class RollingUpgradeIT {
             opens(key, model);
         }
         await("what all know now")
-                .until(() -> machines.getFirst().group().getLevel() == FeatureLevel.KNOWN);
+                .until(() -> machines.getFirst().group().getLevel() == FeatureLevel.SUPPORTED);
     }
 
     private void begin(Distribution released) throws IOException {

@@ -52,7 +52,7 @@ final class WholeModel implements AutoCloseable {
 
     WholeModel(Path file, Path scratch) throws StageException {
         model = LlamaModel.load(LlamaLibrary.bundled(Distribution.folder(), scratch), file, 0);
-        stage = model.openWhole(new StageOptions(1, CONTEXT, 1, CHUNK, StageOptions.KvType.F16));
+        stage = model.openUnsplit(new StageOptions(1, CONTEXT, 1, CHUNK, StageOptions.KvType.F16));
         vocabulary = model.vocabulary();
         template =
                 model.metadata("tokenizer.chat_template")
@@ -72,7 +72,7 @@ final class WholeModel implements AutoCloseable {
         MemorySegment logits = ask(question);
         for (int i = 0; i < maxTokens; i++) {
             int token = likeliest(logits, _ -> true);
-            if (vocabulary.endsGeneration(token)) {
+            if (vocabulary.isEndOfGeneration(token)) {
                 break;
             }
             text.writeBytes(vocabulary.piece(token));
@@ -109,7 +109,8 @@ final class WholeModel implements AutoCloseable {
     }
 
     private static boolean plausible(List<TokenMargin> choices) {
-        return choices.stream().allMatch(choice -> choice.lead() >= -DivergenceJudge.NEARLY_EVEN);
+        return choices.stream()
+                .allMatch(choice -> choice.margin() >= -DivergenceJudge.TIE_TOLERANCE);
     }
 
     /**
@@ -136,7 +137,7 @@ final class WholeModel implements AutoCloseable {
                 for (int other = 0; other < vocabulary.size(); other++) {
                     if (other != token
                             && fits.test(other)
-                            && lead(logits, other) >= -DivergenceJudge.NEARLY_EVEN) {
+                            && lead(logits, other) >= -DivergenceJudge.TIE_TOLERANCE) {
                         List<Integer> branch = new ArrayList<>(tokens);
                         branch.add(other);
                         branches.push(branch);
@@ -151,7 +152,7 @@ final class WholeModel implements AutoCloseable {
         if (ended) {
             choices.add(
                     new TokenMargin(
-                            0, lead(logits, likeliest(logits, vocabulary::endsGeneration))));
+                            0, lead(logits, likeliest(logits, vocabulary::isEndOfGeneration))));
         }
         return choices;
     }
@@ -167,10 +168,7 @@ final class WholeModel implements AutoCloseable {
         MemorySegment logits = ask(question);
         for (int i = 0; i < logprobs.length; i++) {
             int token = token(letters.charAt(i));
-            logprobs[i] =
-                    TokenLogprob.of(logits, vocabulary.size(), token, 0)
-                            .getFirst()
-                            .logProbability();
+            logprobs[i] = TokenLogprob.of(logits, vocabulary.size(), token, 0).getFirst().logprob();
             logits = goOn(token);
         }
         return logprobs;

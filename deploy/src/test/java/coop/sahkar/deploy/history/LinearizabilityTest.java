@@ -146,11 +146,11 @@ class LinearizabilityTest {
         List<Operation> stale = withAStaleRead(history);
         assertThat(Linearizability.check("0", stale, STEPS)).isEqualTo(Verdict.NO);
 
-        List<Operation> core = HistoryShrinker.smallest("0", stale, STEPS);
+        List<Operation> core = HistoryShrinker.shrink("0", stale, STEPS);
         assertThat(core).hasSizeLessThanOrEqualTo(12);
-        assertThat(core).anyMatch(one -> one.by().equals("stale"));
+        assertThat(core).anyMatch(one -> one.client().equals("stale"));
         assertThat(Linearizability.check("0", core, STEPS)).isEqualTo(Verdict.NO);
-        assertThat(HistoryShrinker.shown(core)).contains("stale reads ");
+        assertThat(HistoryShrinker.format(core)).contains("stale reads ");
     }
 
     /** Reads what was there before a write that was acknowledged before the call. */

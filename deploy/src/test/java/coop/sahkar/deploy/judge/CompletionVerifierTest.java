@@ -88,7 +88,7 @@ class CompletionVerifierTest {
     void anAnswerMayEndWhereThePoolEndsItToo() {
         pool.tells(token("I", -0.6, "You", -0.5));
 
-        assertThat(judge("You", "I", FinishReason.STOP).right()).isTrue();
+        assertThat(judge("You", "I", FinishReason.STOP).isPlausible()).isTrue();
     }
 
     @Test

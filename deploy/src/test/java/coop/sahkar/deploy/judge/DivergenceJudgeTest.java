@@ -67,7 +67,9 @@ class DivergenceJudgeTest {
 
     @Test
     void whatIsNoNumberIsWrong() {
-        assertThat(DivergenceJudge.judge("a", "b", List.of(new TokenMargin(1, Double.NaN))).right())
+        assertThat(
+                        DivergenceJudge.judge("a", "b", List.of(new TokenMargin(1, Double.NaN)))
+                                .isPlausible())
                 .isFalse();
     }
 
@@ -89,7 +91,7 @@ class DivergenceJudgeTest {
 
     @Test
     void theVerdictIsAClause() {
-        assertThat(new Verdict.Diverged(57, 0.011).inWords())
+        assertThat(new Verdict.Diverged(57, 0.011).describe())
                 .isEqualTo("went on in other words at token 57, where two were even to 0.01");
     }
 }

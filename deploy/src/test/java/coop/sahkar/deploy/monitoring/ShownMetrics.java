@@ -41,7 +41,8 @@ import javax.net.ssl.TrustManager;
 /** What coordinators and a worker show to Prometheus once they have answered a question. */
 final class ShownMetrics {
     private static final Path MODEL = Path.of("src/main/models/sahkar-tiny/sahkar-tiny-Q8_0.gguf");
-    private static final GatewayOptions DOOR = GatewayOptions.defaults().at("127.0.0.1", 0);
+    private static final GatewayOptions DOOR =
+            GatewayOptions.defaults().withAddress("127.0.0.1", 0);
     private static final Pattern SAMPLE =
             Pattern.compile("(?m)^([A-Za-z_:][\\w:]*)(\\{.*})? \\S+$");
     private static final Pattern LABEL = Pattern.compile("(\\w+)=\"(?:[^\"\\\\]|\\\\.)*\"");
@@ -70,7 +71,7 @@ final class ShownMetrics {
             try (WorkerNode worker =
                             WorkerNode.start(
                                     worker(scratch.resolve("w1"), address),
-                                    WorkerListener.SILENT,
+                                    WorkerListener.NONE,
                                     TestDefaults.TIME);
                     InferenceClient client = InferenceClient.connect(address)) {
                 ask(client, address);
@@ -103,7 +104,7 @@ final class ShownMetrics {
 
     /** A coordinator of a co-operative shows its certificate's last day, too. */
     private void encrypted(Path data) throws Exception {
-        CaBootstrap.found(
+        CaBootstrap.create(
                 data, "forest", "c2", List.of("127.0.0.1"), TestDefaults.TIME.unixMillis());
         try (Coordinator coordinator =
                         Coordinator.start(

@@ -19,8 +19,7 @@ class FriendsTest {
                         LongStream.rangeClosed(FIRST, LAST)
                                 .mapToObj(seed -> Simulation.run(friends(seed), _ -> {}))
                                 .anyMatch(report ->
-                                        report.routesOfSeveralStages() > 0
-                                                && report.repaired() > 0))
+                                        report.multiStageRoutes() > 0 && report.repaired() > 0))
                 .isTrue();
     }
 
@@ -32,15 +31,15 @@ class FriendsTest {
                 3,
                 1,
                 1,
-                rough.troubleMillis(),
+                rough.faultMillis(),
                 rough.healMillis(),
                 0,
-                rough.troublesPerMinute(),
+                rough.faultsPerMinute(),
                 1,
-                rough.aimedTroubles(),
+                rough.targetedFaultFraction(),
                 rough.logBytes(),
                 rough.logPages(),
-                rough.lookMillis(),
+                rough.planIntervalMillis(),
                 false,
                 rough.policy());
     }

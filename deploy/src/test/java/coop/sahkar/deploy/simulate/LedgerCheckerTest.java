@@ -23,22 +23,23 @@ class LedgerCheckerTest {
 
     @Test
     void whatIsCountedAndPostedOnceIsFine() {
-        books.used("c", 1, use(10));
+        books.onUsage("c", 1, use(10));
         post(1, 10);
-        assertThatCode(() -> books.settled("c", 1)).doesNotThrowAnyException();
+        assertThatCode(() -> books.checkFullyPosted("c", 1)).doesNotThrowAnyException();
     }
 
     @Test
     void workThatIsPostedTwiceIsNoticed() {
-        books.used("c", 1, use(10));
+        books.onUsage("c", 1, use(10));
         post(1, 10);
         assertThatThrownBy(() -> post(2, 10)).hasMessageContaining("only");
     }
 
     @Test
     void workThatIsNeverPostedIsNoticed() {
-        books.used("c", 1, use(10));
-        assertThatThrownBy(() -> books.settled("c", 1)).hasMessageContaining("is in the ledger");
+        books.onUsage("c", 1, use(10));
+        assertThatThrownBy(() -> books.checkFullyPosted("c", 1))
+                .hasMessageContaining("is in the ledger");
     }
 
     private void post(long sequence, long tokens) {
@@ -49,7 +50,7 @@ class LedgerCheckerTest {
         PostUsage command = new PostUsage(batch);
         LoggedCommand logged = new LoggedCommand(new CommandId(0, sequence), command);
         Outcome outcome = Transition.apply(state, logged);
-        books.applied(state, command, outcome);
+        books.onApplied(state, command, outcome);
         state = outcome.state();
     }
 

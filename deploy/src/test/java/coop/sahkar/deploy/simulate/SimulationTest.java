@@ -80,7 +80,7 @@ class SimulationTest {
     @ParameterizedTest(name = "seed {0}")
     @MethodSource("keptSeeds")
     void whatLiesCompleteAmongWorkersIsServed(long seed) {
-        assertInvariantsHold(Scenario.kept(seed));
+        assertInvariantsHold(Scenario.withoutPublishers(seed));
     }
 
     /** The simulation throws {@link SimulationFailure} when an invariant is violated. */
@@ -137,7 +137,8 @@ class SimulationTest {
     /** What a run says that fails; empty if it does not. */
     private static String fault(long seed, Supplier<PlacementStrategy> planning) {
         try {
-            Simulation.run(Scenario.small(seed), _ -> {}, planning, MessageInterceptor.HONEST);
+            Simulation.run(
+                    Scenario.small(seed), _ -> {}, planning, MessageInterceptor.PASS_THROUGH);
             return "";
         } catch (SimulationFailure failure) {
             return String.valueOf(failure.getMessage());
@@ -152,7 +153,7 @@ class SimulationTest {
         staying.keySet()
                 .removeIf(worker -> {
                     WorkerPresence presence = sight.presence().get(worker);
-                    return presence != null && presence.standing() == State.LEAVING;
+                    return presence != null && presence.state() == State.LEAVING;
                 });
         return new AdoptPlacement(new Placement(p.generation(), p.parent(), staying));
     }
@@ -176,7 +177,10 @@ class SimulationTest {
                         };
         assertThatThrownBy(() ->
                         Simulation.run(
-                                Scenario.small(SEED), _ -> {}, idle, MessageInterceptor.HONEST))
+                                Scenario.small(SEED),
+                                _ -> {},
+                                idle,
+                                MessageInterceptor.PASS_THROUGH))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("has a gap, there is memory for it");
     }
@@ -199,7 +203,11 @@ class SimulationTest {
 
     private static boolean caught(long seed, Supplier<PlacementStrategy> planner) {
         try {
-            Simulation.run(Scenario.kept(seed), _ -> {}, planner, MessageInterceptor.HONEST);
+            Simulation.run(
+                    Scenario.withoutPublishers(seed),
+                    _ -> {},
+                    planner,
+                    MessageInterceptor.PASS_THROUGH);
             return false;
         } catch (SimulationFailure e) {
             System.err.println("caught by seed " + seed);
@@ -216,18 +224,22 @@ class SimulationTest {
                                 id,
                                 new WorkerPresence(
                                         id,
-                                        seen.standing(),
+                                        seen.state(),
                                         seen.lastHeardMillis(),
                                         seen.shards(),
                                         seen.generation(),
                                         seen.unreported(),
                                         seen.reach(),
                                         seen.relayEndpoint(),
-                                        seen.severalStages(),
+                                        seen.multiStage(),
                                         List.of(),
                                         0)));
         return new PlacementSnapshot(
-                sight.state(), presence, sight.unsourced(), sight.leads(), sight.nowMillis());
+                sight.state(),
+                presence,
+                sight.modelsWithoutSource(),
+                sight.isLeader(),
+                sight.nowMillis());
     }
 
     @Test
@@ -239,7 +251,7 @@ class SimulationTest {
                         @Override
                         public List<Command> decide(PlacementSnapshot sight) {
                             List<Command> proposals = super.decide(sight);
-                            boolean adds = proposals.isEmpty() && sight.leads();
+                            boolean adds = proposals.isEmpty() && sight.isLeader();
                             return adds ? List.of(sameAgain(sight)) : proposals;
                         }
                     };
@@ -249,7 +261,7 @@ class SimulationTest {
                                 Scenario.small(STEADY_SEED),
                                 _ -> {},
                                 restless,
-                                MessageInterceptor.HONEST))
+                                MessageInterceptor.PASS_THROUGH))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("the placement still changes");
     }
@@ -300,7 +312,7 @@ class SimulationTest {
                 Scenario.small(SEED),
                 _ -> {},
                 () -> new Spoiled(PlacementStrategy.production(), how),
-                MessageInterceptor.HONEST);
+                MessageInterceptor.PASS_THROUGH);
     }
 
     /** From the second placement on, nobody holds the first model's first block. */

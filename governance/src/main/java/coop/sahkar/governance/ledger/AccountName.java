@@ -1,38 +1,36 @@
 package coop.sahkar.governance.ledger;
 
-/** How accounts of the ledger are called. */
+/** The naming rules for ledger accounts. */
 public final class AccountName {
     /**
-     * The co-operative's own: pays for callers without an account, and gets the credits of work
-     * that nobody can be shown to have done.
+     * The co-operative's own account. It pays for anonymous callers and receives the credits for
+     * work that cannot be attributed to a worker.
      */
     public static final String COMMONS = "commons";
 
-    /** Before the id of a worker that names no owner. */
-    public static final String WORKER = "worker/";
+    /** Precedes the worker id in the account name of a worker without an owner. */
+    public static final String WORKER_PREFIX = "worker/";
 
-    /** Characters of the name of an account, at most. */
     public static final int MAX_CHARS = 128;
 
     private AccountName() {}
 
-    /** Whether an account of the ledger may be called so. */
-    public static boolean valid(String name) {
+    public static boolean isValid(String name) {
         return name.matches("[A-Za-z0-9._:@/-]{1," + MAX_CHARS + "}");
     }
 
-    /** Whether a worker may name this owner; empty for none. */
-    public static boolean validOwner(String owner) {
-        return owner.isEmpty() || (valid(owner) && owner.indexOf('/') < 0);
+    /** Whether a worker may declare this owner; an empty string means no owner. */
+    public static boolean isValidOwner(String owner) {
+        return owner.isEmpty() || (isValid(owner) && owner.indexOf('/') < 0);
     }
 
-    /** Whether a worker's account may be called after this id. */
-    static boolean validWorker(String workerId) {
-        return valid(WORKER + workerId);
+    /** Whether this worker id gives a valid account name. */
+    static boolean isValidWorkerId(String workerId) {
+        return isValid(WORKER_PREFIX + workerId);
     }
 
-    /** Where a worker's credits go. */
+    /** The account that receives a worker's credits. */
     public static String ofWorker(String workerId, String owner) {
-        return owner.isEmpty() ? WORKER + workerId : owner;
+        return owner.isEmpty() ? WORKER_PREFIX + workerId : owner;
     }
 }

@@ -1,94 +1,102 @@
 package coop.sahkar.governance.ledger;
 
 /**
- * One account: all it has ever earned and spent, and what of it was lately, which fades. The first
- * two say what is owed, the others whose turn it is; credits can change hands without changing the
- * latter.
+ * One ledger account. The lifetime totals give the balance, and the decaying recent totals give the
+ * scheduling weight; credits can move without changing the latter.
  *
- * @param earnedMicros micro-credits credited to it since it exists
- * @param spentMicros micro-credits debited from it since it exists
- * @param givenMicros what it earned by work, faded up to {@code fadedAtMillis}
- * @param usedMicros what it used, faded up to {@code fadedAtMillis}
- * @param fadedAtMillis time of the ledger of the last change
+ * @param earnedMicros all micro-credits ever credited
+ * @param spentMicros all micro-credits ever debited
+ * @param contributedMicros recent earnings from work, decayed up to {@code decayedAtMillis}
+ * @param usedMicros recent usage, decayed up to {@code decayedAtMillis}
+ * @param decayedAtMillis the ledger time of the last change
  */
 public record CreditAccount(
         long earnedMicros,
         long spentMicros,
-        long givenMicros,
+        long contributedMicros,
         long usedMicros,
-        long fadedAtMillis) {
+        long decayedAtMillis) {
     /** An account without entries. */
     public static final CreditAccount NEW = new CreditAccount(0, 0, 0, 0, 0);
 
-    /** What is given or used lately is counted up to here. */
+    /** The cap on the recent totals. */
     public static final long MAX_RECENT_MICROS = 1L << 50;
 
     /**
-     * Checks the numbers.
+     * Validates the amounts.
      *
      * @throws IllegalArgumentException if one is negative
      */
     public CreditAccount {
         if (earnedMicros < 0
                 || spentMicros < 0
-                || givenMicros < 0
+                || contributedMicros < 0
                 || usedMicros < 0
-                || fadedAtMillis < 0) {
+                || decayedAtMillis < 0) {
             throw new IllegalArgumentException("an account's sums cannot be negative");
         }
     }
 
-    /** What it has, or, below zero, what it owes the co-operative. */
+    /** The balance; negative if the account owes the co-operative. */
     public long balanceMicros() {
         return earnedMicros - spentMicros;
     }
 
     /**
-     * The same after work for {@code earned} and use of {@code spent}.
+     * Returns a copy with earnings and spending added.
      *
-     * @throws ArithmeticException if a sum leaves the range of a long
+     * @throws ArithmeticException if a total overflows
      */
-    CreditAccount after(long earned, long spent, long nowMillis, LedgerPolicy policy) {
-        long half = policy.halfLifeMillis();
+    CreditAccount withActivity(long earned, long spent, long nowMillis, LedgerPolicy policy) {
+        long halfLife = policy.halfLifeMillis();
         return new CreditAccount(
                 Math.addExact(earnedMicros, earned),
                 Math.addExact(spentMicros, spent),
-                recent(ExponentialDecay.fade(givenMicros, fadedAtMillis, nowMillis, half), earned),
-                recent(ExponentialDecay.fade(usedMicros, fadedAtMillis, nowMillis, half), spent),
+                addCapped(
+                        ExponentialDecay.decay(
+                                contributedMicros, decayedAtMillis, nowMillis, halfLife),
+                        earned),
+                addCapped(
+                        ExponentialDecay.decay(usedMicros, decayedAtMillis, nowMillis, halfLife),
+                        spent),
                 nowMillis);
     }
 
     /**
-     * The same after it gave back {@code micros} of what it had earned lately.
+     * Returns a copy with {@code micros} of its recent earnings taken back.
      *
-     * @throws ArithmeticException if a sum leaves the range of a long
+     * @throws ArithmeticException if a total overflows
      */
-    CreditAccount without(long micros, long nowMillis, LedgerPolicy policy) {
-        CreditAccount faded = after(0, 0, nowMillis, policy);
+    CreditAccount withClawback(long micros, long nowMillis, LedgerPolicy policy) {
+        CreditAccount decayed = withActivity(0, 0, nowMillis, policy);
         return new CreditAccount(
                 earnedMicros,
                 Math.addExact(spentMicros, micros),
-                Math.max(0, faded.givenMicros - micros),
-                faded.usedMicros,
+                Math.max(0, decayed.contributedMicros - micros),
+                decayed.usedMicros,
                 nowMillis);
     }
 
-    private static long recent(long before, long added) {
+    private static long addCapped(long before, long added) {
         return Math.min(MAX_RECENT_MICROS, before + Math.min(added, MAX_RECENT_MICROS));
     }
 
     /**
-     * Turns of this account for {@link LedgerPolicy#floorWeight} of one that gives nothing: more
-     * the more it gave lately, less the more it used, never below the floor nor above the most.
+     * The account's fair queueing weight, from {@link LedgerPolicy#minWeight} to {@link
+     * LedgerPolicy#maxWeight}. It rises with recent contributions and falls with recent usage.
      *
-     * @param nowMillis the ledger's time
+     * @param nowMillis the ledger time
      */
     public int weight(long nowMillis, LedgerPolicy policy) {
-        long half = policy.halfLifeMillis();
-        long given = ExponentialDecay.fade(givenMicros, fadedAtMillis, nowMillis, half);
-        long used = ExponentialDecay.fade(usedMicros, fadedAtMillis, nowMillis, half);
-        long beyond = (long) policy.mostWeight() - policy.floorWeight();
-        return policy.floorWeight()
-                + (int) (beyond * given / (given + used + policy.steadyMicros()));
+        long halfLife = policy.halfLifeMillis();
+        long contributed =
+                ExponentialDecay.decay(contributedMicros, decayedAtMillis, nowMillis, halfLife);
+        long used = ExponentialDecay.decay(usedMicros, decayedAtMillis, nowMillis, halfLife);
+        long weightRange = (long) policy.maxWeight() - policy.minWeight();
+        return policy.minWeight()
+                + (int)
+                        (weightRange
+                                * contributed
+                                / (contributed + used + policy.halfWeightMicros()));
     }
 }

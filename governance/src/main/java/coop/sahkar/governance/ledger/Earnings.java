@@ -1,48 +1,48 @@
 package coop.sahkar.governance.ledger;
 
 /**
- * What one worker earned lately, so that it can be taken back when its work turns out to be wrong.
- * It fades as {@link CreditAccount#givenMicros} does: after a few half-lives it is the account's
- * for good.
+ * One worker's recent earnings, tracked so that they can be withheld if it fails an audit. They
+ * decay like {@link CreditAccount#contributedMicros}, and are final after a few half-lives.
  *
- * @param account that it went to
- * @param recentMicros micro-credits, faded up to {@code fadedAtMillis}
- * @param fadedAtMillis time of the ledger of the last change
- * @param withheldMicros taken back from the account for as long as the worker is excluded
+ * @param account the account that was credited
+ * @param recentMicros micro-credits, decayed up to {@code decayedAtMillis}
+ * @param decayedAtMillis the ledger time of the last change
+ * @param withheldMicros withheld from the account while the worker is excluded
  */
-public record Earnings(String account, long recentMicros, long fadedAtMillis, long withheldMicros) {
+public record Earnings(
+        String account, long recentMicros, long decayedAtMillis, long withheldMicros) {
     /**
-     * Checks the numbers.
+     * Validates the amounts.
      *
-     * @throws IllegalArgumentException if one cannot be
+     * @throws IllegalArgumentException if one is out of range
      */
     public Earnings {
         if (recentMicros < 0
                 || recentMicros > CreditAccount.MAX_RECENT_MICROS
-                || fadedAtMillis < 0
+                || decayedAtMillis < 0
                 || withheldMicros < 0) {
             throw new IllegalArgumentException("a worker's earnings are out of range");
         }
     }
 
-    /** What is left of them. */
+    /** The earnings decayed to the given time. */
     long recent(long nowMillis, LedgerPolicy policy) {
-        return ExponentialDecay.fade(
-                recentMicros, fadedAtMillis, nowMillis, policy.halfLifeMillis());
+        return ExponentialDecay.decay(
+                recentMicros, decayedAtMillis, nowMillis, policy.halfLifeMillis());
     }
 
-    /** Whether there is nothing to take or to give back. */
-    boolean over(long nowMillis, LedgerPolicy policy) {
+    /** Whether there is nothing left to withhold or to refund. */
+    boolean isExpired(long nowMillis, LedgerPolicy policy) {
         return withheldMicros == 0 && recent(nowMillis, policy) == 0;
     }
 
-    /** The same after more work; what went to another account before stays there. */
-    Earnings after(String to, long micros, long nowMillis, LedgerPolicy policy) {
-        long before = to.equals(account) ? recent(nowMillis, policy) : 0;
-        long all =
+    /** Adds earnings. If the account has changed, the earlier earnings become final. */
+    Earnings plus(String toAccount, long micros, long nowMillis, LedgerPolicy policy) {
+        long before = toAccount.equals(account) ? recent(nowMillis, policy) : 0;
+        long total =
                 Math.min(
                         CreditAccount.MAX_RECENT_MICROS,
                         before + Math.min(micros, CreditAccount.MAX_RECENT_MICROS));
-        return new Earnings(to, all, nowMillis, withheldMicros);
+        return new Earnings(toAccount, total, nowMillis, withheldMicros);
     }
 }

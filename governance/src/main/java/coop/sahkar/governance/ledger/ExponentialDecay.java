@@ -1,11 +1,14 @@
 package coop.sahkar.governance.ledger;
 
-/** Halving over time, in steps and whole numbers, the same on every machine. */
+/** Exponential decay in discrete steps and integer arithmetic, identical on every machine. */
 final class ExponentialDecay {
-    /** Steps of a half-life; time is counted in them, so looking often changes nothing. */
+    /**
+     * Steps per half-life. They are aligned to absolute time, so the result does not depend on how
+     * often decay is applied.
+     */
     static final int STEPS = 8;
 
-    /** The eighth root of a half, of 65,536. */
+    /** The eighth root of 1/2, scaled by 65,536. */
     private static final long FACTOR = 60_097;
 
     private static final int SHIFT = 16;
@@ -14,17 +17,18 @@ final class ExponentialDecay {
     private ExponentialDecay() {}
 
     /**
-     * What is left of an amount.
+     * Decays an amount from one time to another.
      *
      * @param micros from 0 to {@link CreditAccount#MAX_RECENT_MICROS}
      */
-    static long fade(long micros, long fromMillis, long toMillis, long halfLifeMillis) {
+    static long decay(long micros, long fromMillis, long toMillis, long halfLifeMillis) {
         long step = Math.max(1, halfLifeMillis / STEPS);
         long steps = Math.floorDiv(toMillis, step) - Math.floorDiv(fromMillis, step);
-        long left = micros;
-        for (long i = 0; i < steps && left > 0; i++) {
-            left = (left >>> SHIFT) * FACTOR + (((left & LOW_BITS) * FACTOR) >>> SHIFT);
+        long remaining = micros;
+        for (long i = 0; i < steps && remaining > 0; i++) {
+            remaining =
+                    (remaining >>> SHIFT) * FACTOR + (((remaining & LOW_BITS) * FACTOR) >>> SHIFT);
         }
-        return left;
+        return remaining;
     }
 }

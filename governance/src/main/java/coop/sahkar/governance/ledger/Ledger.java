@@ -8,152 +8,153 @@ import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 
 /**
- * The co-operative's books. Immutable; {@link #post} makes the next one. The balances of all
- * accounts together are zero, always: credits come into being when somebody works for somebody
- * else, who then owes them, and in no other way. They cannot be bought, and not handed on. What a
- * worker earned lately is withheld when its work turns out to be wrong.
+ * The co-operative's double-entry ledger. Immutable; {@link #post} returns the next state. All
+ * balances always sum to zero: credits arise only when one account works for another, which then
+ * owes them. They cannot be bought or transferred. A worker's recent earnings are withheld if its
+ * work proves wrong.
  *
- * @param atMillis its time, which the batches bring and which never goes back; it moves by one
- *     half-life at most with each batch, so that one wrong clock does not fade everything
+ * @param atMillis the ledger time, taken from the batches. It never goes back, and advances by at
+ *     most one half-life per batch, so that one wrong clock cannot decay everything
  * @param accounts by name; at most {@link #MAX_ACCOUNTS}
- * @param counted the last batch of each coordinator
- * @param kept the last postings, oldest first
- * @param earnings of workers lately, by their ids; at most {@link #MAX_ACCOUNTS}
+ * @param lastBatches the last posted batch of each coordinator
+ * @param journal the most recent postings, oldest first
+ * @param earnings recent earnings by worker id; at most {@link #MAX_ACCOUNTS}
  */
 public record Ledger(
         long atMillis,
         SortedMap<String, CreditAccount> accounts,
-        SortedMap<String, BatchId> counted,
-        List<Posting> kept,
+        SortedMap<String, BatchId> lastBatches,
+        List<Posting> journal,
         SortedMap<String, Earnings> earnings) {
-    /** Books without entries. */
     public static final Ledger EMPTY =
             new Ledger(0, new TreeMap<>(), new TreeMap<>(), List.of(), new TreeMap<>());
 
-    /** Accounts; the work of newcomers beyond them goes to the commons. */
+    /** Beyond this many accounts, the commons account stands in for new ones. */
     public static final int MAX_ACCOUNTS = 16_384;
 
-    /** Coordinators that have ever counted. */
+    /** The limit on coordinators that have ever posted a batch. */
     public static final int MAX_COORDINATORS = 64;
 
-    /** Postings kept. */
-    public static final int MAX_KEPT = 512;
+    public static final int MAX_JOURNAL_POSTINGS = 512;
 
-    /** Lines of all postings kept. */
-    public static final int MAX_KEPT_ENTRIES = 16_384;
+    /** The limit on the entries of all postings in the journal. */
+    public static final int MAX_JOURNAL_ENTRIES = 16_384;
 
-    private static final int MAX_NAME = 64;
+    private static final int MAX_NAME_CHARS = 64;
     private static final long MAX_MILLIS = 1L << 50;
 
     /**
-     * The last batch that was counted of a coordinator.
+     * Identifies one of a coordinator's batches.
      *
-     * @param run which start of the coordinator it came from
-     * @param sequence its number
+     * @param run identifies the coordinator process that created it
+     * @param sequence the batch's sequence number
      */
     public record BatchId(long run, long sequence) {}
 
-    /** What became of a batch. */
+    /** The outcome of posting a batch. */
     public sealed interface Result {
-        /** It was posted. */
+        /** The batch was posted. */
         record Posted(Ledger next) implements Result {}
 
-        /** It was posted before; nothing changes. */
+        /** The batch was already posted; nothing changes. */
         record Duplicate() implements Result {}
 
-        /** Another batch has taken its number; under a higher one it can be posted. */
+        /** Another batch has used this sequence number; retry with a higher one. */
         record StaleSequence(long lastSequence) implements Result {}
 
-        /** It contradicts itself or a bound, and why. */
-        record Invalid(String sentence) implements Result {}
+        /** The batch is inconsistent or exceeds a limit. */
+        record Invalid(String reason) implements Result {}
     }
 
     public Ledger {
         accounts = Collections.unmodifiableSortedMap(new TreeMap<>(accounts));
-        counted = Collections.unmodifiableSortedMap(new TreeMap<>(counted));
-        kept = List.copyOf(kept);
+        lastBatches = Collections.unmodifiableSortedMap(new TreeMap<>(lastBatches));
+        journal = List.copyOf(journal);
         earnings = Collections.unmodifiableSortedMap(new TreeMap<>(earnings));
     }
 
-    /** The number of the last batch that was counted of a coordinator; 0 if none was. */
+    /** The sequence number of a coordinator's last posted batch; 0 if there is none. */
     public long lastSequence(String coordinator) {
-        BatchId last = counted.get(coordinator);
+        BatchId last = lastBatches.get(coordinator);
         return last == null ? 0 : last.sequence();
     }
 
-    /** An account; one without entries if there is none of this name. */
+    /** The account with this name, or an empty account if there is none. */
     public CreditAccount account(String name) {
         return accounts.getOrDefault(name, CreditAccount.NEW);
     }
 
-    /** The balances of all accounts together. */
+    /** The sum of all balances. */
     public long sumMicros() {
         return accounts.values().stream().mapToLong(CreditAccount::balanceMicros).sum();
     }
 
-    /** Turns of an account when requests wait; those for whom the commons pays have the fewest. */
+    /** An account's fair queueing weight. Callers that the commons pays for get the minimum. */
     public int weight(String account, LedgerPolicy policy) {
         return account.equals(AccountName.COMMONS)
-                ? policy.floorWeight()
+                ? policy.minWeight()
                 : account(account).weight(atMillis, policy);
     }
 
     /**
      * Posts a batch.
      *
-     * @param accountOf where the credits of a worker go, by its id
+     * @param accountOf maps a worker id to the account that receives its credits
      */
     public Result post(UsageBatch batch, UnaryOperator<String> accountOf, LedgerPolicy policy) {
-        BatchId last = counted.get(batch.coordinator());
+        BatchId last = lastBatches.get(batch.coordinator());
         if (last != null && batch.sequence() <= last.sequence()) {
             return last.equals(new BatchId(batch.run(), batch.sequence()))
                     ? new Result.Duplicate()
                     : new Result.StaleSequence(last.sequence());
         }
         try {
-            String wrong = wrong(batch);
-            return wrong.isEmpty()
-                    ? new Result.Posted(posted(batch, accountOf, policy))
-                    : new Result.Invalid(wrong);
+            String error = validate(batch);
+            return error.isEmpty()
+                    ? new Result.Posted(apply(batch, accountOf, policy))
+                    : new Result.Invalid(error);
         } catch (ArithmeticException | IllegalArgumentException e) {
             return new Result.Invalid("a sum of the ledger would leave its range");
         }
     }
 
-    /**
-     * Moves what a worker earned lately to the commons, until it is {@linkplain #giveBack back}.
-     */
+    /** Moves a worker's recent earnings to the commons, until {@link #refund} returns them. */
     public Ledger withhold(String workerId, LedgerPolicy policy) {
-        Earnings of = earnings.get(workerId);
-        if (of == null) {
+        Earnings entry = earnings.get(workerId);
+        if (entry == null) {
             return this;
         }
-        long micros = movable(of.recent(atMillis, policy), of.account(), AccountName.COMMONS);
+        long micros =
+                capTransfer(entry.recent(atMillis, policy), entry.account(), AccountName.COMMONS);
         Earnings after =
-                new Earnings(of.account(), 0, atMillis, Math.addExact(of.withheldMicros(), micros));
-        return moved(workerId, after, micros, of.account(), AccountName.COMMONS, policy);
+                new Earnings(
+                        entry.account(),
+                        0,
+                        atMillis,
+                        Math.addExact(entry.withheldMicros(), micros));
+        return transfer(workerId, after, micros, entry.account(), AccountName.COMMONS, policy);
     }
 
-    /** Gives an account what was withheld from it for the work of a worker. */
-    public Ledger giveBack(String workerId, LedgerPolicy policy) {
-        Earnings of = earnings.get(workerId);
-        if (of == null) {
+    /** Returns the credits that were withheld for a worker to its account. */
+    public Ledger refund(String workerId, LedgerPolicy policy) {
+        Earnings entry = earnings.get(workerId);
+        if (entry == null) {
             return this;
         }
-        long micros = movable(of.withheldMicros(), AccountName.COMMONS, of.account());
+        long micros = capTransfer(entry.withheldMicros(), AccountName.COMMONS, entry.account());
         Earnings after =
-                new Earnings(of.account(), 0, atMillis, 0)
-                        .after(of.account(), micros, atMillis, policy);
-        return moved(workerId, after, micros, AccountName.COMMONS, of.account(), policy);
+                new Earnings(entry.account(), 0, atMillis, 0)
+                        .plus(entry.account(), micros, atMillis, policy);
+        return transfer(workerId, after, micros, AccountName.COMMONS, entry.account(), policy);
     }
 
-    /** As much as no sum leaves its range for. */
-    private long movable(long micros, String from, String to) {
-        long most = Math.max(account(from).spentMicros(), account(to).earnedMicros());
-        return Math.min(micros, Long.MAX_VALUE - most);
+    /** Limits a transfer so that no total overflows. */
+    private long capTransfer(long micros, String from, String to) {
+        long largestTotal = Math.max(account(from).spentMicros(), account(to).earnedMicros());
+        return Math.min(micros, Long.MAX_VALUE - largestTotal);
     }
 
-    private Ledger moved(
+    private Ledger transfer(
             String workerId,
             Earnings after,
             long micros,
@@ -164,21 +165,21 @@ public record Ledger(
             return this;
         }
         SortedMap<String, CreditAccount> next = new TreeMap<>(accounts);
-        next.put(from, account(from).without(micros, atMillis, policy));
-        next.put(to, account(to).after(micros, 0, atMillis, policy));
-        SortedMap<String, Earnings> others = new TreeMap<>(earnings);
-        others.put(workerId, after);
+        next.put(from, account(from).withClawback(micros, atMillis, policy));
+        next.put(to, account(to).withActivity(micros, 0, atMillis, policy));
+        SortedMap<String, Earnings> nextEarnings = new TreeMap<>(earnings);
+        nextEarnings.put(workerId, after);
         Posting posting = Posting.ofExclusion(workerId, atMillis, micros, from, to);
-        return new Ledger(atMillis, next, counted, keeping(posting), others);
+        return new Ledger(atMillis, next, lastBatches, appendToJournal(posting), nextEarnings);
     }
 
-    /** The same, with no memory of what workers earned. */
+    /** Returns a copy without the per-worker earnings. */
     public Ledger withoutEarnings() {
-        return new Ledger(atMillis, accounts, counted, kept, new TreeMap<>());
+        return new Ledger(atMillis, accounts, lastBatches, journal, new TreeMap<>());
     }
 
-    private String wrong(UsageBatch batch) {
-        if (!batch.coordinator().matches("[A-Za-z0-9._-]{1," + MAX_NAME + "}")) {
+    private String validate(UsageBatch batch) {
+        if (!batch.coordinator().matches("[A-Za-z0-9._-]{1," + MAX_NAME_CHARS + "}")) {
             return "a usage batch needs the name of a coordinator";
         }
         if (batch.sequence() < 1 || batch.atMillis() < 0 || batch.atMillis() > MAX_MILLIS) {
@@ -187,50 +188,57 @@ public record Ledger(
         if (batch.payers().size() + batch.workers().size() > UsageBatch.MAX_ENTRIES) {
             return "a usage batch holds at most %s entries".formatted(UsageBatch.MAX_ENTRIES);
         }
-        if (!batch.payers().keySet().stream().allMatch(AccountName::valid)
-                || !batch.workers().keySet().stream().allMatch(AccountName::validWorker)) {
+        if (!batch.payers().keySet().stream().allMatch(AccountName::isValid)
+                || !batch.workers().keySet().stream().allMatch(AccountName::isValidWorkerId)) {
             return "a usage batch names an account that cannot be";
         }
-        if (!batch.balances()) {
+        if (!batch.isBalanced()) {
             return "a usage batch does not balance";
         }
-        return counted.containsKey(batch.coordinator()) || counted.size() < MAX_COORDINATORS
+        return lastBatches.containsKey(batch.coordinator()) || lastBatches.size() < MAX_COORDINATORS
                 ? ""
                 : "%s coordinators have counted, and no more may".formatted(MAX_COORDINATORS);
     }
 
-    private Ledger posted(UsageBatch batch, UnaryOperator<String> accountOf, LedgerPolicy policy) {
+    private Ledger apply(UsageBatch batch, UnaryOperator<String> accountOf, LedgerPolicy policy) {
         SortedMap<String, Long> spent = new TreeMap<>();
         SortedMap<String, Long> earned = new TreeMap<>();
         SortedMap<String, CreditAccount> next = new TreeMap<>(accounts);
         next.putIfAbsent(AccountName.COMMONS, CreditAccount.NEW);
-        batch.payers().forEach((name, work) -> add(spent, open(next, name), work.micros(policy)));
-        long now = later(batch.atMillis(), policy);
-        SortedMap<String, Earnings> lately = new TreeMap<>(earnings);
-        if (lately.size() + batch.workers().size() > MAX_ACCOUNTS) {
-            lately.values().removeIf(of -> of.over(now, policy));
+        batch.payers()
+                .forEach((name, work) -> add(spent, openAccount(next, name), work.micros(policy)));
+        long now = advanceTime(batch.atMillis(), policy);
+        SortedMap<String, Earnings> recentEarnings = new TreeMap<>(earnings);
+        if (recentEarnings.size() + batch.workers().size() > MAX_ACCOUNTS) {
+            recentEarnings.values().removeIf(entry -> entry.isExpired(now, policy));
         }
         batch.workers()
                 .forEach((worker, work) -> {
-                    String account = open(next, accountOf.apply(worker));
+                    String account = openAccount(next, accountOf.apply(worker));
                     add(earned, account, work.micros(policy));
-                    remember(lately, worker, account, work.micros(policy), now, policy);
+                    trackEarnings(
+                            recentEarnings, worker, account, work.micros(policy), now, policy);
                 });
         add(earned, AccountName.COMMONS, batch.unproven().micros(policy));
         next.replaceAll((name, account) -> {
             long plus = earned.getOrDefault(name, 0L);
             long minus = spent.getOrDefault(name, 0L);
-            return plus == 0 && minus == 0 ? account : account.after(plus, minus, now, policy);
+            return plus == 0 && minus == 0
+                    ? account
+                    : account.withActivity(plus, minus, now, policy);
         });
-        SortedMap<String, BatchId> last = new TreeMap<>(counted);
+        SortedMap<String, BatchId> last = new TreeMap<>(lastBatches);
         last.put(batch.coordinator(), new BatchId(batch.run(), batch.sequence()));
         Posting posting = new Posting(batch.coordinator(), batch.sequence(), now, spent, earned);
-        return new Ledger(now, next, last, keeping(posting), lately);
+        return new Ledger(now, next, last, appendToJournal(posting), recentEarnings);
     }
 
-    /** What the commons gets need not be taken back; where there is no room, nothing can be. */
-    private static void remember(
-            SortedMap<String, Earnings> lately,
+    /**
+     * Skips the commons, whose earnings are never withheld. If the table is full, the earnings are
+     * not tracked and cannot be withheld.
+     */
+    private static void trackEarnings(
+            SortedMap<String, Earnings> recentEarnings,
             String worker,
             String account,
             long micros,
@@ -238,14 +246,17 @@ public record Ledger(
             LedgerPolicy policy) {
         if (micros > 0
                 && !account.equals(AccountName.COMMONS)
-                && (lately.containsKey(worker) || lately.size() < MAX_ACCOUNTS)) {
-            Earnings before = lately.getOrDefault(worker, new Earnings(account, 0, now, 0));
-            lately.put(worker, before.after(account, micros, now, policy));
+                && (recentEarnings.containsKey(worker) || recentEarnings.size() < MAX_ACCOUNTS)) {
+            Earnings before = recentEarnings.getOrDefault(worker, new Earnings(account, 0, now, 0));
+            recentEarnings.put(worker, before.plus(account, micros, now, policy));
         }
     }
 
-    /** Makes room for an account; where there is none, the commons stands in for it. */
-    private static String open(SortedMap<String, CreditAccount> accounts, String name) {
+    /**
+     * Creates the account if needed and returns its name, or that of the commons if the ledger is
+     * full.
+     */
+    private static String openAccount(SortedMap<String, CreditAccount> accounts, String name) {
         if (!accounts.containsKey(name) && accounts.size() >= MAX_ACCOUNTS) {
             return AccountName.COMMONS;
         }
@@ -259,20 +270,20 @@ public record Ledger(
         }
     }
 
-    private long later(long batchMillis, LedgerPolicy policy) {
+    private long advanceTime(long batchMillis, LedgerPolicy policy) {
         return atMillis == 0
                 ? batchMillis
                 : Math.clamp(batchMillis, atMillis, atMillis + policy.halfLifeMillis());
     }
 
-    private List<Posting> keeping(Posting newest) {
-        List<Posting> all = new ArrayList<>(kept);
+    private List<Posting> appendToJournal(Posting newest) {
+        List<Posting> all = new ArrayList<>(journal);
         all.add(newest);
-        int entries = all.stream().mapToInt(Posting::entries).sum();
+        int entries = all.stream().mapToInt(Posting::entryCount).sum();
         int from = 0;
         while (all.size() - from > 1
-                && (all.size() - from > MAX_KEPT || entries > MAX_KEPT_ENTRIES)) {
-            entries -= all.get(from).entries();
+                && (all.size() - from > MAX_JOURNAL_POSTINGS || entries > MAX_JOURNAL_ENTRIES)) {
+            entries -= all.get(from).entryCount();
             from++;
         }
         return all.subList(from, all.size());

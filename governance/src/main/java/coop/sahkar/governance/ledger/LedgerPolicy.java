@@ -1,32 +1,32 @@
 package coop.sahkar.governance.ledger;
 
 /**
- * What tokens cost and how they weigh when requests wait; every number whole.
+ * Token prices and fair queueing weights; all values are integers.
  *
- * @param promptPriceMicros micro-credits for one token of a prompt through one block
- * @param answerPriceMicros micro-credits for one token of an answer through one block
- * @param usageIntervalMillis how often a coordinator writes what it counted to the log: a crash
- *     loses no more than what was counted in this time
- * @param halfLifeMillis after this time what was given or used weighs half
- * @param floorWeight turns of an account that gives nothing, against {@code mostWeight} of one that
- *     gives much and uses little
- * @param mostWeight most turns of an account
- * @param steadyMicros what an account that uses nothing has to have given lately to get half of the
- *     turns beyond the floor
+ * @param promptPriceMicros micro-credits per prompt token and block
+ * @param completionPriceMicros micro-credits per completion token and block ({@code
+ *     answer_price_micros})
+ * @param usageIntervalMillis how often a coordinator posts usage to the log; a crash loses at most
+ *     this much usage
+ * @param halfLifeMillis the half-life of recent contributions and usage
+ * @param minWeight the weight of an account that contributes nothing ({@code floor_weight})
+ * @param maxWeight the weight that an account approaches by contributing much and using little
+ *     ({@code most_weight})
+ * @param halfWeightMicros the recent contribution at which an account without usage is halfway
+ *     between the two weights ({@code steady_micros})
  */
 public record LedgerPolicy(
         int promptPriceMicros,
-        int answerPriceMicros,
+        int completionPriceMicros,
         int usageIntervalMillis,
         long halfLifeMillis,
-        int floorWeight,
-        int mostWeight,
-        long steadyMicros) {
+        int minWeight,
+        int maxWeight,
+        long halfWeightMicros) {
 
-    /** Micro-credits of one credit. */
     public static final long MICROS_PER_CREDIT = 1_000_000;
 
-    /** The rules of a new pool. */
+    /** The policy of a new pool. */
     public static final LedgerPolicy DEFAULT =
             new LedgerPolicy(2, 10, 10_000, 3 * 24 * 3_600_000L, 16, 128, MICROS_PER_CREDIT);
 
@@ -36,25 +36,25 @@ public record LedgerPolicy(
     private static final int MAX_WEIGHT = 1024;
 
     /**
-     * Checks the numbers.
+     * Validates the values.
      *
-     * @throws IllegalArgumentException in a sentence that names the number at fault
+     * @throws IllegalArgumentException naming the setting that is out of range
      */
     public LedgerPolicy {
-        within("prompt_price_micros", promptPriceMicros, 0, MAX_PRICE_MICROS);
-        within("answer_price_micros", answerPriceMicros, 0, MAX_PRICE_MICROS);
-        within("usage_interval_millis", usageIntervalMillis, 100, MAX_INTERVAL_MILLIS);
-        within("half_life_millis", halfLifeMillis, 60_000, MAX_HALF_LIFE_MILLIS);
-        within("floor_weight", floorWeight, 1, MAX_WEIGHT);
-        within("most_weight", mostWeight, floorWeight, MAX_WEIGHT);
-        within("steady_micros", steadyMicros, 1, CreditAccount.MAX_RECENT_MICROS);
+        checkRange("prompt_price_micros", promptPriceMicros, 0, MAX_PRICE_MICROS);
+        checkRange("answer_price_micros", completionPriceMicros, 0, MAX_PRICE_MICROS);
+        checkRange("usage_interval_millis", usageIntervalMillis, 100, MAX_INTERVAL_MILLIS);
+        checkRange("half_life_millis", halfLifeMillis, 60_000, MAX_HALF_LIFE_MILLIS);
+        checkRange("floor_weight", minWeight, 1, MAX_WEIGHT);
+        checkRange("most_weight", maxWeight, minWeight, MAX_WEIGHT);
+        checkRange("steady_micros", halfWeightMicros, 1, CreditAccount.MAX_RECENT_MICROS);
     }
 
-    private static void within(String name, long value, long least, long most) {
-        if (value < least || value > most) {
+    private static void checkRange(String name, long value, long min, long max) {
+        if (value < min || value > max) {
             throw new IllegalArgumentException(
                     "ledger policy: %s is %s but must lie between %s and %s"
-                            .formatted(name, value, least, most));
+                            .formatted(name, value, min, max));
         }
     }
 }

@@ -6,14 +6,14 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * One entry of the journal: what a batch moved, or what was withheld from a worker or given back.
- * Amounts are never negative, and both sides have the same sum.
+ * One journal record: a usage batch, or credits withheld from or refunded to a worker. Amounts are
+ * never negative, and both sides have the same sum.
  *
- * @param coordinator whose batch it was; or the worker, as {@code worker/ID}
- * @param sequence the batch's number; 0 if it was none
- * @param atMillis the ledger's time
- * @param spentMicros by account
- * @param earnedMicros by account
+ * @param coordinator the batch's coordinator, or the worker as {@code worker/ID}
+ * @param sequence the batch's sequence number; 0 if this is not a batch
+ * @param atMillis the ledger time
+ * @param spentMicros debits by account
+ * @param earnedMicros credits by account
  */
 public record Posting(
         String coordinator,
@@ -26,23 +26,23 @@ public record Posting(
         earnedMicros = Collections.unmodifiableSortedMap(new TreeMap<>(earnedMicros));
     }
 
-    /** What one account gives another because a worker was excluded, or is no more. */
+    /** A transfer caused by excluding or readmitting a worker. */
     static Posting ofExclusion(
             String workerId, long atMillis, long micros, String from, String to) {
         return new Posting(
-                AccountName.WORKER + workerId,
+                AccountName.WORKER_PREFIX + workerId,
                 0,
                 atMillis,
                 new TreeMap<>(Map.of(from, micros)),
                 new TreeMap<>(Map.of(to, micros)));
     }
 
-    /** Lines of it. */
-    public int entries() {
+    /** The number of debits and credits. */
+    public int entryCount() {
         return spentMicros.size() + earnedMicros.size();
     }
 
-    /** Whether it moved anything of an account. */
+    /** Whether the account was debited or credited. */
     public boolean touches(String account) {
         return spentMicros.containsKey(account) || earnedMicros.containsKey(account);
     }

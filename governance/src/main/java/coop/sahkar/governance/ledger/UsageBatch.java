@@ -6,16 +6,16 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * What one coordinator counted since its batch before. Coordinator, run and sequence name it for
- * ever: sent again, however often, it counts once.
+ * The usage that one coordinator counted since its previous batch. Coordinator, run and sequence
+ * identify it permanently, so resending it is idempotent.
  *
- * @param coordinator who counted
- * @param run drawn when that coordinator started; what an earlier start left behind is another run
- * @param sequence grows with each batch of a coordinator, across starts
- * @param atMillis Unix time of the coordinator
- * @param payers work done for each account
- * @param workers work done by each worker, by its id
- * @param unproven work that no worker can be shown to have done; the commons gets its credits
+ * @param coordinator the coordinator's id
+ * @param run a random id chosen at each start of the coordinator
+ * @param sequence increases with each batch of a coordinator, across restarts
+ * @param atMillis the coordinator's Unix time
+ * @param payers the work done for each account
+ * @param workers the work done by each worker, by id
+ * @param unproven work that cannot be attributed to a worker; the commons receives its credits
  */
 public record UsageBatch(
         String coordinator,
@@ -25,33 +25,33 @@ public record UsageBatch(
         SortedMap<String, Work> payers,
         SortedMap<String, Work> workers,
         Work unproven) {
-    /** Payers and workers of one batch together. */
+    /** The limit on payers plus workers in one batch. */
     public static final int MAX_ENTRIES = 4096;
 
-    /** Makes it, checking nothing: the ledger judges what comes from the log. */
+    /** Does not validate: the ledger checks batches when it applies them from the log. */
     public UsageBatch {
         payers = Collections.unmodifiableSortedMap(new TreeMap<>(payers));
         workers = Collections.unmodifiableSortedMap(new TreeMap<>(workers));
     }
 
-    /** The same work under another number. */
-    public UsageBatch numbered(long otherSequence) {
+    public UsageBatch withSequence(long otherSequence) {
         return new UsageBatch(coordinator, run, otherSequence, atMillis, payers, workers, unproven);
     }
 
-    /** Whether as much work was done as was done for somebody. */
-    boolean balances() {
-        return prompts(payers.values()) == prompts(workers.values()) + unproven.promptTokenBlocks()
-                && answers(payers.values())
-                        == answers(workers.values()) + unproven.answerTokenBlocks();
+    /** Whether the work performed equals the work charged. */
+    boolean isBalanced() {
+        return sumPrompt(payers.values())
+                        == sumPrompt(workers.values()) + unproven.promptTokenBlocks()
+                && sumCompletion(payers.values())
+                        == sumCompletion(workers.values()) + unproven.completionTokenBlocks();
     }
 
     /** No overflow: {@link #MAX_ENTRIES} times {@link Work#MAX_TOKEN_BLOCKS} fits. */
-    private static long prompts(Collection<Work> parts) {
+    private static long sumPrompt(Collection<Work> parts) {
         return parts.stream().mapToLong(Work::promptTokenBlocks).sum();
     }
 
-    private static long answers(Collection<Work> parts) {
-        return parts.stream().mapToLong(Work::answerTokenBlocks).sum();
+    private static long sumCompletion(Collection<Work> parts) {
+        return parts.stream().mapToLong(Work::completionTokenBlocks).sum();
     }
 }

@@ -1,49 +1,48 @@
 package coop.sahkar.governance.ledger;
 
 /**
- * Work that coordinators counted: tokens times the blocks they went through.
+ * An amount of work, measured as tokens times the blocks that processed them.
  *
- * @param promptTokenBlocks of prompts, at least 0
- * @param answerTokenBlocks of answers, at least 0
+ * @param promptTokenBlocks for prompt tokens, at least 0
+ * @param completionTokenBlocks for completion tokens, at least 0
  */
-public record Work(long promptTokenBlocks, long answerTokenBlocks) {
-    /** Nothing done. */
+public record Work(long promptTokenBlocks, long completionTokenBlocks) {
     public static final Work NONE = new Work(0, 0);
 
-    /** Most of either in one entry of a batch: far beyond what a pool does in a day. */
+    /** The limit for either amount in one batch entry; far more than a pool does in a day. */
     public static final long MAX_TOKEN_BLOCKS = 1L << 40;
 
     /**
-     * Checks the numbers.
+     * Validates the amounts.
      *
-     * @throws IllegalArgumentException if one is negative or beyond {@link #MAX_TOKEN_BLOCKS}
+     * @throws IllegalArgumentException if one is negative or exceeds {@link #MAX_TOKEN_BLOCKS}
      */
     public Work {
-        within(promptTokenBlocks);
-        within(answerTokenBlocks);
+        checkRange(promptTokenBlocks);
+        checkRange(completionTokenBlocks);
     }
 
-    /** Tokens that went through so many blocks. */
-    public static Work of(long promptTokens, long answerTokens, int blocks) {
+    /** The work of running tokens through the given number of blocks. */
+    public static Work of(long promptTokens, long completionTokens, int blocks) {
         return new Work(
-                Math.multiplyExact(promptTokens, blocks), Math.multiplyExact(answerTokens, blocks));
+                Math.multiplyExact(promptTokens, blocks),
+                Math.multiplyExact(completionTokens, blocks));
     }
 
-    /** Both together. */
     public Work plus(Work other) {
         return new Work(
                 promptTokenBlocks + other.promptTokenBlocks,
-                answerTokenBlocks + other.answerTokenBlocks);
+                completionTokenBlocks + other.completionTokenBlocks);
     }
 
-    /** What it costs, in micro-credits: exact, nothing is rounded. */
+    /** The exact price in micro-credits, without rounding. */
     public long micros(LedgerPolicy policy) {
         return Math.addExact(
                 Math.multiplyExact(promptTokenBlocks, (long) policy.promptPriceMicros()),
-                Math.multiplyExact(answerTokenBlocks, (long) policy.answerPriceMicros()));
+                Math.multiplyExact(completionTokenBlocks, (long) policy.completionPriceMicros()));
     }
 
-    private static void within(long tokenBlocks) {
+    private static void checkRange(long tokenBlocks) {
         if (tokenBlocks < 0 || tokenBlocks > MAX_TOKEN_BLOCKS) {
             throw new IllegalArgumentException(
                     "%s token blocks are not from 0 to %s"

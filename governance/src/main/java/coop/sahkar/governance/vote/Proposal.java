@@ -8,22 +8,22 @@ import java.util.SortedSet;
 import java.util.TreeMap;
 
 /**
- * Changes of the policy that somebody proposes, and who is for it. Who was no member yet when it
- * was made has no vote on it. When it is decided only the numbers of votes are kept.
+ * A proposed policy change and its votes. Only accounts that were members when it was opened may
+ * vote. Once it is decided, only the vote counts are kept.
  *
- * @param id names it
- * @param author the account that made it
- * @param why in a sentence or two
- * @param changes settings of the policy, in order, all or none
+ * @param id the proposal's id
+ * @param author the proposing account
+ * @param reason a short rationale
+ * @param changes the settings to change, applied in order and atomically
  * @param openedAtMillis Unix time
- * @param rules in force when it was made
- * @param votes of accounts, by id; true in favour
- * @param result what it came to; empty while it is open
+ * @param rules the voting rules in force when it was opened
+ * @param votes by account id; true is in favour
+ * @param result empty while the proposal is open
  */
 public record Proposal(
         String id,
         String author,
-        String why,
+        String reason,
         List<Change> changes,
         long openedAtMillis,
         VotingRules rules,
@@ -31,10 +31,10 @@ public record Proposal(
         Optional<Result> result) {
     private static final long MILLIS_PER_MINUTE = 60_000;
 
-    /** One setting of the policy and its value, as people write them. */
+    /** A policy setting and its new value, in user-facing form. */
     public record Change(String name, String value) {}
 
-    /** What a vote comes to. */
+    /** The outcome of a vote. */
     public enum Outcome {
         /** The changes are in force. */
         ADOPTED,
@@ -42,23 +42,22 @@ public record Proposal(
         REJECTED,
         /** Too few voted. */
         NO_QUORUM,
-        /** It was adopted, but its changes do not fit the policy any more. */
+        /** The vote passed, but the changes are invalid under the current policy. */
         IMPOSSIBLE
     }
 
     /**
-     * What a proposal came to.
+     * The result of a vote.
      *
      * @param yes votes in favour
      * @param no votes against
-     * @param members who had a vote
+     * @param members the number of eligible voters
      * @param atMillis Unix time
-     * @param logIndex the entry of the coordinators' log that says so; 0 where that is not known
+     * @param logIndex the index of the Raft log entry that recorded the result; 0 if unknown
      */
     public record Result(
             Outcome outcome, int yes, int no, int members, long atMillis, long logIndex) {
-        /** The same, as that entry says it. */
-        public Result inEntry(long index) {
+        public Result withLogIndex(long index) {
             return new Result(outcome, yes, no, members, atMillis, index);
         }
     }
@@ -68,52 +67,59 @@ public record Proposal(
         votes = Collections.unmodifiableSortedMap(new TreeMap<>(votes));
     }
 
-    /** Unix time until which members vote. */
+    /** The Unix time at which voting ends. */
     public long closesAtMillis() {
         return openedAtMillis + rules.openMinutes() * MILLIS_PER_MINUTE;
     }
 
-    /** Whether members vote on it. */
-    public boolean open() {
+    public boolean isOpen() {
         return result.isEmpty();
     }
 
-    /** The same with one vote more, or another one than before. */
-    public Proposal voted(String account, boolean inFavour) {
-        SortedMap<String, Boolean> more = new TreeMap<>(votes);
-        more.put(account, inFavour);
-        return new Proposal(id, author, why, changes, openedAtMillis, rules, more, result);
+    /** Returns a copy with the account's vote added or replaced. */
+    public Proposal withVote(String account, boolean inFavour) {
+        SortedMap<String, Boolean> updated = new TreeMap<>(votes);
+        updated.put(account, inFavour);
+        return new Proposal(id, author, reason, changes, openedAtMillis, rules, updated, result);
     }
 
-    /** The same, decided. */
-    public Proposal decided(Result now) {
+    /** Returns a decided copy, without the individual votes. */
+    public Proposal withResult(Result decision) {
         return new Proposal(
-                id, author, why, changes, openedAtMillis, rules, new TreeMap<>(), Optional.of(now));
+                id,
+                author,
+                reason,
+                changes,
+                openedAtMillis,
+                rules,
+                new TreeMap<>(),
+                Optional.of(decision));
     }
 
     /**
-     * What the votes come to, if they are final: the time is over, or those who have not voted yet
-     * could not turn it.
+     * Returns the result if it is final: voting has ended, or the remaining voters cannot change
+     * it.
      *
-     * @param members accounts that have a vote now
+     * @param members the accounts that are currently eligible
      */
     public Optional<Result> tally(SortedSet<String> members, long nowMillis) {
         int yes = count(members, true);
         int no = count(members, false);
-        int all = members.size();
-        boolean over = nowMillis >= closesAtMillis();
-        boolean quorum = yes + no >= votesNeeded(all);
-        if (!over && !(quorum && (approved(yes, all - yes) || !approved(all - no, no)))) {
+        int eligible = members.size();
+        boolean closed = nowMillis >= closesAtMillis();
+        boolean quorum = yes + no >= votesNeeded(eligible);
+        if (!closed
+                && !(quorum && (approved(yes, eligible - yes) || !approved(eligible - no, no)))) {
             return Optional.empty();
         }
         Outcome outcome =
                 !quorum
                         ? Outcome.NO_QUORUM
                         : approved(yes, no) ? Outcome.ADOPTED : Outcome.REJECTED;
-        return Optional.of(new Result(outcome, yes, no, all, nowMillis, 0));
+        return Optional.of(new Result(outcome, yes, no, eligible, nowMillis, 0));
     }
 
-    /** How many must vote for it to count. */
+    /** The number of votes needed for a quorum. */
     public int votesNeeded(int members) {
         return Math.max(1, Math.ceilDiv(rules.quorumPercent() * members, 100));
     }

@@ -7,22 +7,20 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * What members vote on, and what they decided lately. Immutable.
+ * The open and recently decided proposals. Immutable.
  *
- * @param rules of the next proposal
- * @param proposals by id, the decided ones among them
+ * @param rules the voting rules for new proposals
+ * @param proposals by id, including decided ones
  */
 public record ProposalRegistry(VotingRules rules, SortedMap<String, Proposal> proposals) {
     /** Proposals that may be open at once. */
-    public static final int MOST_OPEN = 32;
+    public static final int MAX_OPEN = 32;
 
-    /** Of one author. */
-    public static final int MOST_OPEN_OF_ONE = 4;
+    public static final int MAX_OPEN_PER_AUTHOR = 4;
 
-    /** Decided proposals that are remembered. */
-    public static final int MOST_DECIDED = 200;
+    /** The number of decided proposals that are retained. */
+    public static final int MAX_DECIDED = 200;
 
-    /** Nobody has proposed anything. */
     public static final ProposalRegistry EMPTY =
             new ProposalRegistry(VotingRules.DEFAULT, new TreeMap<>());
 
@@ -30,32 +28,35 @@ public record ProposalRegistry(VotingRules rules, SortedMap<String, Proposal> pr
         proposals = Collections.unmodifiableSortedMap(new TreeMap<>(proposals));
     }
 
-    /** The same with other rules. */
+    /** Returns a copy with other voting rules. */
     public ProposalRegistry with(VotingRules other) {
         return new ProposalRegistry(other, proposals);
     }
 
-    /** The same with a proposal more, or changed; of the decided ones the oldest give way. */
+    /**
+     * Returns a copy with the proposal added or replaced, evicting the oldest decided ones over the
+     * limit.
+     */
     public ProposalRegistry with(Proposal proposal) {
-        SortedMap<String, Proposal> more = new TreeMap<>(proposals);
-        more.put(proposal.id(), proposal);
+        SortedMap<String, Proposal> updated = new TreeMap<>(proposals);
+        updated.put(proposal.id(), proposal);
         List<Proposal> decided =
-                more.values().stream()
-                        .filter(one -> !one.open())
+                updated.values().stream()
+                        .filter(p -> !p.isOpen())
                         .sorted(
                                 Comparator.comparingLong(Proposal::openedAtMillis)
                                         .thenComparing(Proposal::id))
                         .toList();
         decided.stream()
-                .limit(Math.max(0, decided.size() - MOST_DECIDED))
-                .forEach(old -> more.remove(old.id()));
-        return new ProposalRegistry(rules, more);
+                .limit(Math.max(0, decided.size() - MAX_DECIDED))
+                .forEach(old -> updated.remove(old.id()));
+        return new ProposalRegistry(rules, updated);
     }
 
-    /** What members vote on now, oldest first. */
-    public List<Proposal> open() {
+    /** The open proposals, oldest first. */
+    public List<Proposal> openProposals() {
         return proposals.values().stream()
-                .filter(Proposal::open)
+                .filter(Proposal::isOpen)
                 .sorted(
                         Comparator.comparingLong(Proposal::openedAtMillis)
                                 .thenComparing(Proposal::id))

@@ -1,37 +1,37 @@
 package coop.sahkar.governance.vote;
 
 /**
- * How votes are held. A proposal keeps the rules it was made under.
+ * The rules for votes. A proposal keeps the rules under which it was opened.
  *
- * @param membersDecide whether the policy changes by votes only; otherwise operators change it too
- * @param openMinutes how long members have to vote
- * @param quorumPercent how many of the members must vote for it to count
- * @param approvalPercent more of the votes than this must be in favour
+ * @param membersDecide whether only votes can change the policy; otherwise operators can too
+ * @param openMinutes the voting period
+ * @param quorumPercent the share of members that must vote
+ * @param approvalPercent the share of votes in favour that must be exceeded
  */
 public record VotingRules(
         boolean membersDecide, int openMinutes, int quorumPercent, int approvalPercent) {
-    /** A new pool's: three days, a fifth of the members, more than half of the votes. */
+    /** The rules of a new pool: three days, a 20% quorum and a simple majority. */
     public static final VotingRules DEFAULT = new VotingRules(false, 3 * 24 * 60, 20, 50);
 
-    private static final int MOST_MINUTES = 60 * 24 * 60;
-    private static final int MOST_APPROVAL = 99;
+    private static final int MAX_OPEN_MINUTES = 60 * 24 * 60;
+    private static final int MAX_APPROVAL_PERCENT = 99;
 
     /**
-     * Checks the numbers.
+     * Validates the values.
      *
-     * @throws IllegalArgumentException in a sentence that names the number at fault
+     * @throws IllegalArgumentException naming the setting that is out of range
      */
     public VotingRules {
-        within("open_minutes", openMinutes, 1, MOST_MINUTES);
-        within("quorum_percent", quorumPercent, 0, 100);
-        within("approval_percent", approvalPercent, 50, MOST_APPROVAL);
+        checkRange("open_minutes", openMinutes, 1, MAX_OPEN_MINUTES);
+        checkRange("quorum_percent", quorumPercent, 0, 100);
+        checkRange("approval_percent", approvalPercent, 50, MAX_APPROVAL_PERCENT);
     }
 
-    private static void within(String name, int value, int least, int most) {
-        if (value < least || value > most) {
+    private static void checkRange(String name, int value, int min, int max) {
+        if (value < min || value > max) {
             throw new IllegalArgumentException(
                     "votes: %s is %s but must lie between %s and %s"
-                            .formatted(name, value, least, most));
+                            .formatted(name, value, min, max));
         }
     }
 }

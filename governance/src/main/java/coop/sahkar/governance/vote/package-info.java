@@ -1,6 +1,6 @@
 /**
- * How members decide about the rules of their pool: proposals, votes and what they come to. Pure
- * values and functions; time is an argument.
+ * Member voting on the pool's policy: proposals, votes and results. Pure values and functions; time
+ * is an argument.
  */
 @NullMarked
 package coop.sahkar.governance.vote;

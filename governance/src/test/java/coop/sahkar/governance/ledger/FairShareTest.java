@@ -32,8 +32,8 @@ class FairShareTest {
     void nobodyFallsBelowTheFloorOrRisesAboveTheMost() {
         CreditAccount giver = new CreditAccount(0, 0, CreditAccount.MAX_RECENT_MICROS, 0, NOW);
         CreditAccount user = new CreditAccount(0, 0, 0, CreditAccount.MAX_RECENT_MICROS, NOW);
-        assertThat(giver.weight(NOW, POLICY)).isBetween(120, POLICY.mostWeight());
-        assertThat(user.weight(NOW, POLICY)).isEqualTo(POLICY.floorWeight());
+        assertThat(giver.weight(NOW, POLICY)).isBetween(120, POLICY.maxWeight());
+        assertThat(user.weight(NOW, POLICY)).isEqualTo(POLICY.minWeight());
     }
 
     @Test
@@ -45,11 +45,11 @@ class FairShareTest {
             assertThat(weight).isLessThanOrEqualTo(last);
             last = weight;
         }
-        assertThat(last).isEqualTo(POLICY.floorWeight());
-        assertThat(ExponentialDecay.fade(1_000_000, NOW, NOW + HALF_LIFE, HALF_LIFE))
+        assertThat(last).isEqualTo(POLICY.minWeight());
+        assertThat(ExponentialDecay.decay(1_000_000, NOW, NOW + HALF_LIFE, HALF_LIFE))
                 .isBetween(499_000L, 501_000L);
         assertThat(
-                        ExponentialDecay.fade(
+                        ExponentialDecay.decay(
                                 CreditAccount.MAX_RECENT_MICROS, 0, Long.MAX_VALUE / 2, HALF_LIFE))
                 .isZero();
     }
@@ -59,19 +59,19 @@ class FairShareTest {
         long often = 123_456_789;
         for (int i = 0; i < 100; i++) {
             often =
-                    ExponentialDecay.fade(
+                    ExponentialDecay.decay(
                             often, NOW + i * 7919L * 1000, NOW + (i + 1) * 7919L * 1000, HALF_LIFE);
         }
         assertThat(often)
                 .isEqualTo(
-                        ExponentialDecay.fade(
+                        ExponentialDecay.decay(
                                 123_456_789, NOW, NOW + 100 * 7919L * 1000, HALF_LIFE));
     }
 
     @Test
     void creditsThatWereNotWorkedForBuyNoTurns() {
         CreditAccount rich = new CreditAccount(1_000_000 * CREDIT, 0, 0, 0, NOW);
-        assertThat(rich.weight(NOW, POLICY)).isEqualTo(POLICY.floorWeight());
+        assertThat(rich.weight(NOW, POLICY)).isEqualTo(POLICY.minWeight());
     }
 
     @Test

@@ -32,7 +32,7 @@ class LedgerTest {
         assertThat(ledger.account("worker/w1").balanceMicros()).isEqualTo(40 * 2 + 20 * 10);
         assertThat(ledger.account("worker/w2").balanceMicros()).isEqualTo(20 * 2 + 10 * 10);
         assertThat(ledger.sumMicros()).isZero();
-        assertThat(ledger.kept()).singleElement().matches(p -> p.touches("alice"));
+        assertThat(ledger.journal()).singleElement().matches(p -> p.touches("alice"));
         assertThat(ledger.lastSequence("c1")).isEqualTo(1);
     }
 
@@ -76,16 +76,16 @@ class LedgerTest {
         assertThat(withheld.weight("worker/w", POLICY)).isLessThan(weight);
         assertThat(withheld.account("worker/v")).isEqualTo(before.account("worker/v"));
         assertThat(withheld.sumMicros()).isZero();
-        assertThat(withheld.kept().getLast())
+        assertThat(withheld.journal().getLast())
                 .matches(p -> p.coordinator().equals("worker/w") && p.sequence() == 0)
                 .matches(p -> p.touches("worker/w") && p.touches(AccountName.COMMONS));
         assertThat(withheld.withhold("w", POLICY)).as("once").isEqualTo(withheld);
 
-        Ledger back = withheld.giveBack("w", POLICY);
+        Ledger back = withheld.refund("w", POLICY);
         assertThat(back.account("worker/w").balanceMicros()).isEqualTo(1_000_000);
         assertThat(back.weight("worker/w", POLICY)).isEqualTo(weight);
         assertThat(back.account(AccountName.COMMONS).balanceMicros()).isZero();
-        assertThat(back.giveBack("w", POLICY)).as("once").isEqualTo(back);
+        assertThat(back.refund("w", POLICY)).as("once").isEqualTo(back);
         assertThat(back.withhold("w", POLICY).account("worker/w").balanceMicros()).isZero();
     }
 
@@ -126,7 +126,7 @@ class LedgerTest {
         UsageBatch ofNextStart = simple("c1", 8, 1, 99);
         assertThat(ledger.post(ofNextStart, this::own, POLICY))
                 .isEqualTo(new Result.StaleSequence(1));
-        Ledger after = posted(ledger, ofNextStart.numbered(2));
+        Ledger after = posted(ledger, ofNextStart.withSequence(2));
         assertThat(after.account("alice").spentMicros()).isEqualTo(109 * 10);
     }
 
@@ -186,18 +186,19 @@ class LedgerTest {
         assertThat(ledger.earnings()).hasSizeLessThanOrEqualTo(Ledger.MAX_ACCOUNTS);
         assertThat(ledger.account(AccountName.COMMONS).earnedMicros()).isPositive();
         assertThat(ledger.sumMicros()).isZero();
-        assertThat(ledger.kept().stream().mapToInt(Posting::entries).sum())
-                .isLessThanOrEqualTo(Ledger.MAX_KEPT_ENTRIES);
+        assertThat(ledger.journal().stream().mapToInt(Posting::entryCount).sum())
+                .isLessThanOrEqualTo(Ledger.MAX_JOURNAL_ENTRIES);
     }
 
     @Test
     void postingsAreBounded() {
         Ledger ledger = Ledger.EMPTY;
-        for (int i = 1; i <= 2 * Ledger.MAX_KEPT; i++) {
+        for (int i = 1; i <= 2 * Ledger.MAX_JOURNAL_POSTINGS; i++) {
             ledger = posted(ledger, simple("c1", 1, i, 1));
         }
-        assertThat(ledger.kept()).hasSize(Ledger.MAX_KEPT);
-        assertThat(ledger.kept().getLast().sequence()).isEqualTo(2 * Ledger.MAX_KEPT);
+        assertThat(ledger.journal()).hasSize(Ledger.MAX_JOURNAL_POSTINGS);
+        assertThat(ledger.journal().getLast().sequence())
+                .isEqualTo(2 * Ledger.MAX_JOURNAL_POSTINGS);
     }
 
     @ParameterizedTest
@@ -221,7 +222,7 @@ class LedgerTest {
             ledger =
                     switch (random.nextInt(8)) {
                         case 0 -> ledger.withhold(worker, POLICY);
-                        case 1 -> ledger.giveBack(worker, POLICY);
+                        case 1 -> ledger.refund(worker, POLICY);
                         default -> ledger;
                     };
             assertThat(ledger.sumMicros()).isZero();
@@ -265,7 +266,7 @@ class LedgerTest {
         } else {
             assertThat(result)
                     .isInstanceOfSatisfying(
-                            Result.Invalid.class, w -> assertThat(w.sentence()).contains(sentence));
+                            Result.Invalid.class, w -> assertThat(w.reason()).contains(sentence));
         }
     }
 

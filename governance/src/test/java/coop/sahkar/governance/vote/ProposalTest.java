@@ -44,14 +44,14 @@ class ProposalTest {
 
     @Test
     void whoIsNoMemberAnyMoreDoesNotCount() {
-        Proposal proposal = votes(HALF, 2, 1).voted("left", true).voted("gone", false);
+        Proposal proposal = votes(HALF, 2, 1).withVote("left", true).withVote("gone", false);
         assertThat(proposal.tally(members(4), CLOSES))
                 .contains(new Result(Outcome.ADOPTED, 2, 1, 4, CLOSES, 0));
     }
 
     @Test
     void aChangedVoteCountsOnce() {
-        Proposal proposal = votes(HALF, 1, 0).voted("m0", false);
+        Proposal proposal = votes(HALF, 1, 0).withVote("m0", false);
         assertThat(proposal.tally(members(1), 5_000))
                 .contains(new Result(Outcome.REJECTED, 0, 1, 1, 5_000, 0));
     }
@@ -72,7 +72,7 @@ class ProposalTest {
             if (now.isPresent()) {
                 early++;
                 for (int voter = yes + no; voter < all; voter++) {
-                    proposal = proposal.voted("m" + voter, random.nextBoolean());
+                    proposal = proposal.withVote("m" + voter, random.nextBoolean());
                 }
                 assertThat(proposal.tally(members(all), CLOSES).orElseThrow().outcome())
                         .isEqualTo(now.get().outcome());
@@ -84,15 +84,15 @@ class ProposalTest {
     @Test
     void onlyTheNewestDecisionsAreKeptAndAllThatIsOpen() {
         ProposalRegistry assembly = ProposalRegistry.EMPTY;
-        for (int i = 0; i < ProposalRegistry.MOST_DECIDED + 5; i++) {
+        for (int i = 0; i < ProposalRegistry.MAX_DECIDED + 5; i++) {
             Proposal open = proposal("p%04d".formatted(i), HALF, i);
-            assembly = assembly.with(i == 1 ? open : open.decided(result()));
+            assembly = assembly.with(i == 1 ? open : open.withResult(result()));
         }
         assertThat(assembly.proposals())
-                .hasSize(ProposalRegistry.MOST_DECIDED + 1)
+                .hasSize(ProposalRegistry.MAX_DECIDED + 1)
                 .containsKeys("p0001", "p0204")
                 .doesNotContainKeys("p0000", "p0004");
-        assertThat(assembly.open()).extracting(Proposal::id).containsExactly("p0001");
+        assertThat(assembly.openProposals()).extracting(Proposal::id).containsExactly("p0001");
     }
 
     @Test
@@ -110,7 +110,7 @@ class ProposalTest {
     private static Proposal votes(VotingRules rules, int yes, int no) {
         Proposal proposal = proposal("p1", rules, 1_000);
         for (int i = 0; i < yes + no; i++) {
-            proposal = proposal.voted("m" + i, i < yes);
+            proposal = proposal.withVote("m" + i, i < yes);
         }
         return proposal;
     }

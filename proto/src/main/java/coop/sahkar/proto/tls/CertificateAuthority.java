@@ -32,16 +32,16 @@ import org.bouncycastle.operator.OperatorCreationException;
 import org.bouncycastle.operator.jcajce.JcaContentSignerBuilder;
 
 /**
- * A co-operative's authority: who has its key can make members. Keys are P-256, since neither
- * browsers nor BoringSSL, with which Ratis speaks, accept certificates with Ed25519.
+ * A co-operative's certificate authority (CA); its private key can admit any node. Keys are P-256,
+ * because neither browsers nor BoringSSL, which Ratis uses, accept Ed25519 certificates.
  */
 public final class CertificateAuthority {
-    /** How long nodes' certificates last unless told otherwise. */
+    /** The default lifetime of node certificates. */
     public static final long USUAL_LIFETIME_MILLIS = TimeUnit.DAYS.toMillis(30);
 
-    private static final long OWN_LIFETIME_MILLIS = TimeUnit.DAYS.toMillis(3650);
+    private static final long CA_LIFETIME_MILLIS = TimeUnit.DAYS.toMillis(3650);
 
-    /** Clocks may differ by that much. */
+    /** The tolerated clock skew. */
     private static final long SKEW_MILLIS = TimeUnit.HOURS.toMillis(24);
 
     private static final int SERIAL_BITS = 127;
@@ -61,7 +61,7 @@ public final class CertificateAuthority {
         this.random = random;
     }
 
-    /** Makes the authority of a new co-operative; it is kept nowhere yet. */
+    /** Creates the CA of a new co-operative, without saving it. */
     public static CertificateAuthority create(String coop, long nowMillis, SecureRandom random)
             throws GeneralSecurityException {
         KeyPair pair = Credentials.newKey();
@@ -72,7 +72,7 @@ public final class CertificateAuthority {
                             name,
                             serial(random),
                             Date.from(Instant.ofEpochMilli(nowMillis - SKEW_MILLIS)),
-                            Date.from(Instant.ofEpochMilli(nowMillis + OWN_LIFETIME_MILLIS)),
+                            Date.from(Instant.ofEpochMilli(nowMillis + CA_LIFETIME_MILLIS)),
                             name,
                             pair.getPublic());
             builder.addExtension(Extension.basicConstraints, true, new BasicConstraints(0));
@@ -80,32 +80,32 @@ public final class CertificateAuthority {
                     Extension.keyUsage,
                     true,
                     new KeyUsage(KeyUsage.keyCertSign | KeyUsage.cRLSign));
-            X509Certificate own = sign(builder, pair.getPrivate());
-            return new CertificateAuthority(coop, pair.getPrivate(), own, random);
+            X509Certificate caCertificate = sign(builder, pair.getPrivate());
+            return new CertificateAuthority(coop, pair.getPrivate(), caCertificate, random);
         } catch (CertIOException e) {
             throw new GeneralSecurityException(e);
         }
     }
 
-    /** Reads the key that {@link #write} has written. */
+    /** Reads a CA saved by {@link #write}. */
     public static CertificateAuthority read(Path file, SecureRandom random)
             throws IOException, GeneralSecurityException {
         byte[] text = PrivateFiles.read(file);
-        List<X509Certificate> own = Pem.certificates(text);
-        if (own.size() != 1) {
+        List<X509Certificate> certificates = Pem.certificates(text);
+        if (certificates.size() != 1) {
             throw new CertificateException(file + " does not hold one authority's certificate");
         }
-        X500Principal name = own.get(0).getSubjectX500Principal();
+        X500Principal name = certificates.get(0).getSubjectX500Principal();
         String coop = name.getName(X500Principal.RFC2253).replaceAll(".*,O=", "");
-        return new CertificateAuthority(coop, Pem.key(text, "EC"), own.get(0), random);
+        return new CertificateAuthority(coop, Pem.key(text, "EC"), certificates.get(0), random);
     }
 
-    /** Keeps the key in a file; refuses to replace one. */
+    /** Saves the key and certificate to a file, which must not exist. */
     public void write(Path file) throws IOException, GeneralSecurityException {
         if (Files.exists(file)) {
             throw new IOException(file + " is there already");
         }
-        String text = Pem.write(key) + Pem.write(certificate);
+        String text = Pem.encode(key) + Pem.encode(certificate);
         PrivateFiles.write(file, text.getBytes(StandardCharsets.US_ASCII));
     }
 
@@ -114,16 +114,16 @@ public final class CertificateAuthority {
         return coop;
     }
 
-    /** The certificate that all others are signed with. */
+    /** The CA certificate. */
     public X509Certificate certificate() {
         return certificate;
     }
 
     /**
-     * Makes a certificate.
+     * Issues a node certificate.
      *
-     * @param tlsKey the P-256 key it is for
-     * @param hosts names and addresses that stand in it too
+     * @param tlsKey the node's P-256 public key
+     * @param hosts host names and IP addresses to add as subject alternative names
      */
     public X509Certificate issue(
             NodeName name,
@@ -154,19 +154,22 @@ public final class CertificateAuthority {
                             new KeyPurposeId[] {
                                 KeyPurposeId.id_kp_serverAuth, KeyPurposeId.id_kp_clientAuth
                             }));
-            builder.addExtension(Extension.subjectAlternativeName, false, names(name, hosts));
+            builder.addExtension(
+                    Extension.subjectAlternativeName, false, subjectAltNames(name, hosts));
             return sign(builder, key);
         } catch (CertIOException e) {
             throw new GeneralSecurityException(e);
         }
     }
 
-    private static GeneralNames names(NodeName name, List<String> hosts) {
+    private static GeneralNames subjectAltNames(NodeName name, List<String> hosts) {
         List<GeneralName> all = new ArrayList<>();
         all.add(new GeneralName(GeneralName.uniformResourceIdentifier, name.address()));
         for (String host : hosts.stream().distinct().limit(MAX_HOSTS).toList()) {
-            boolean address = host.matches("[0-9.]+") || host.contains(":");
-            all.add(new GeneralName(address ? GeneralName.iPAddress : GeneralName.dNSName, host));
+            boolean isIpAddress = host.matches("[0-9.]+") || host.contains(":");
+            all.add(
+                    new GeneralName(
+                            isIpAddress ? GeneralName.iPAddress : GeneralName.dNSName, host));
         }
         return new GeneralNames(all.toArray(GeneralName[]::new));
     }

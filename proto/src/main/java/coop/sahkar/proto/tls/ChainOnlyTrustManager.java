@@ -6,7 +6,7 @@ import java.security.cert.X509Certificate;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.X509ExtendedTrustManager;
 
-/** Trust that goes by the certificates shown alone, whatever the connection is. */
+/** A trust manager that checks only the certificate chain and ignores the socket or engine. */
 abstract class ChainOnlyTrustManager extends X509ExtendedTrustManager {
     @Override
     public final void checkClientTrusted(X509Certificate[] chain, String type, Socket socket)

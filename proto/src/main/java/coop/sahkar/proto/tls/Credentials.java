@@ -12,21 +12,20 @@ import java.security.spec.ECGenParameterSpec;
 import java.util.List;
 
 /**
- * What a node shows on links, and the key that proves it is its own.
+ * A node's TLS certificate with its private key.
  *
- * @param key a P-256 key, made anew for each certificate
- * @param certificate the node's
- * @param authority the co-operative's
- * @param name whose it is
+ * @param key a P-256 key, generated for each certificate
+ * @param certificate the node's certificate
+ * @param authority the co-operative's CA certificate
+ * @param name the node identity in the certificate
  */
 public record Credentials(
         PrivateKey key, X509Certificate certificate, X509Certificate authority, NodeName name) {
 
     /**
-     * Puts them together.
+     * Verifies the certificate and creates the credentials.
      *
-     * @throws GeneralSecurityException in a sentence, if the certificate is not of the authority or
-     *     names nobody
+     * @throws GeneralSecurityException if the CA did not sign the certificate, or it names no node
      */
     public static Credentials of(
             PrivateKey key, X509Certificate certificate, X509Certificate authority)
@@ -40,23 +39,23 @@ public record Credentials(
         return new Credentials(key, certificate, authority, name);
     }
 
-    /** A new key for links. */
+    /** Generates a P-256 key pair for TLS. */
     public static KeyPair newKey() throws GeneralSecurityException {
         KeyPairGenerator generator = KeyPairGenerator.getInstance("EC");
         generator.initialize(new ECGenParameterSpec("secp256r1"));
         return generator.generateKeyPair();
     }
 
-    /** Unix time from which another certificate is wanted: when two thirds of its time are over. */
+    /** The Unix time at which renewal is due: after two thirds of the certificate's lifetime. */
     public long renewAtMillis() {
         long from = certificate.getNotBefore().toInstant().toEpochMilli();
         long to = certificate.getNotAfter().toInstant().toEpochMilli();
         return from + (to - from) / 3 * 2;
     }
 
-    /** Writes all of it to one file, so that key and certificate always fit each other. */
+    /** Writes everything to one file, so that the key and the certificate always match. */
     void write(Path file) throws IOException, GeneralSecurityException {
-        String text = Pem.write(key) + Pem.write(certificate) + Pem.write(authority);
+        String text = Pem.encode(key) + Pem.encode(certificate) + Pem.encode(authority);
         PrivateFiles.write(file, text.getBytes(StandardCharsets.US_ASCII));
     }
 

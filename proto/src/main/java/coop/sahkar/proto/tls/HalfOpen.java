@@ -7,43 +7,45 @@ import java.util.HashMap;
 import java.util.Map;
 
 /**
- * Counts connections that have not shown yet who they are. There is room for so many in all and so
- * many from one address, so that a stranger who opens many takes no room from others. Safe for use
- * by many threads.
+ * Limits unauthenticated connections, in total and per address, so that one client cannot lock out
+ * others by opening many. Thread-safe.
  */
 public final class HalfOpen {
-    /** As many may be under way at one port. */
+    /** The maximum number of unauthenticated connections per port. */
     public static final int MOST = 512;
 
-    /** As many may be under way from one address. */
+    /** The maximum number of unauthenticated connections per remote address. */
     public static final int MOST_FROM_ONE = 128;
 
     private static final InetAddress UNKNOWN = InetAddress.getLoopbackAddress();
 
     private final Map<InetAddress, Integer> byAddress = new HashMap<>(); // guarded by this
-    private int all; // guarded by this
+    private int total; // guarded by this
 
-    /** Whether there is room for one more; if so it is counted until {@link #left}. */
+    /**
+     * Tries to acquire a slot for a connection. If this returns true, release it with {@link
+     * #left}.
+     */
     public synchronized boolean entered(SocketAddress from) {
         InetAddress address = address(from);
-        int same = byAddress.getOrDefault(address, 0);
-        if (all >= MOST || same >= MOST_FROM_ONE) {
+        int count = byAddress.getOrDefault(address, 0);
+        if (total >= MOST || count >= MOST_FROM_ONE) {
             return false;
         }
-        all++;
-        byAddress.put(address, same + 1);
+        total++;
+        byAddress.put(address, count + 1);
         return true;
     }
 
-    /** One that entered has shown who it is, or is gone. */
+    /** Releases the slot of a connection that has authenticated or closed. */
     public synchronized void left(SocketAddress from) {
-        all--;
-        byAddress.computeIfPresent(address(from), (address, same) -> same > 1 ? same - 1 : null);
+        total--;
+        byAddress.computeIfPresent(address(from), (address, count) -> count > 1 ? count - 1 : null);
     }
 
     private static InetAddress address(SocketAddress from) {
-        return from instanceof InetSocketAddress known && known.getAddress() != null
-                ? known.getAddress()
+        return from instanceof InetSocketAddress inet && inet.getAddress() != null
+                ? inet.getAddress()
                 : UNKNOWN;
     }
 }

@@ -5,14 +5,14 @@ import java.security.cert.X509Certificate;
 import java.util.Collection;
 import java.util.List;
 
-/** The names and addresses of hosts that stand in a certificate, for browsers and tools. */
+/** Reads a certificate's subject alternative host names, which browsers and tools check. */
 public final class Hosts {
     private static final int DNS_NAME = 2;
     private static final int IP_ADDRESS = 7;
 
     private Hosts() {}
 
-    /** All of them. */
+    /** Returns all DNS names and IP addresses in the certificate. */
     public static List<String> of(X509Certificate certificate) {
         try {
             Collection<List<?>> names = certificate.getSubjectAlternativeNames();

@@ -2,7 +2,7 @@ package coop.sahkar.proto.tls;
 
 import org.jspecify.annotations.Nullable;
 
-/** A node has no certificate, or cannot have one; the message is a sentence. */
+/** Thrown when a node has no certificate or cannot obtain one. The message is meant for users. */
 public final class IdentityException extends Exception {
     public IdentityException(String message, @Nullable Throwable cause) {
         super(message, cause);

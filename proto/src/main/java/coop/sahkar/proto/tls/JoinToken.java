@@ -12,20 +12,20 @@ import java.util.Base64;
 import java.util.List;
 
 /**
- * What somebody needs to join a co-operative, in one line of text. Who has it can join: it is as
- * secret as a password until it is used up or its time is over.
+ * A one-line token that lets a node join a co-operative. It is a bearer secret: protect it like a
+ * password until it is used up or expires.
  *
- * @param coordinators where coordinators are reached, {@code host:port}
- * @param fingerprint SHA-256 of the co-operative's certificate
- * @param secret what the coordinator asks for
- * @param role what who joins becomes
+ * @param coordinators the coordinators' addresses, {@code host:port}
+ * @param fingerprint the SHA-256 of the CA certificate
+ * @param secret the secret that the coordinator verifies
+ * @param role the role of the joining node
  */
 @SuppressWarnings("ArrayRecordComponent") // never compared
 public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] secret, Role role) {
-    /** How the text begins. */
+    /** The prefix of a token's text. */
     public static final String PREFIX = "sahkar-join-";
 
-    /** Bytes of a secret. */
+    /** The length of a secret. */
     public static final int SECRET_BYTES = 24;
 
     private static final int HASH_BYTES = 32;
@@ -36,7 +36,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
         coordinators = List.copyOf(coordinators);
     }
 
-    /** A token for a co-operative. */
+    /** Creates a token for the co-operative with this CA certificate. */
     public static JoinToken of(
             List<String> coordinators, X509Certificate authority, byte[] secret, Role role) {
         try {
@@ -48,9 +48,9 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
     }
 
     /**
-     * Reads a token.
+     * Parses a token.
      *
-     * @throws IllegalArgumentException in a sentence that does not tell what it holds
+     * @throws IllegalArgumentException if it is malformed; the message does not reveal its contents
      */
     public static JoinToken parse(String text) {
         String line = text.strip();
@@ -80,7 +80,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
         }
     }
 
-    /** Whether it is for the co-operative with this certificate. */
+    /** Whether the token's fingerprint matches this CA certificate. */
     public boolean isFor(X509Certificate authority) {
         try {
             return MessageDigest.isEqual(fingerprint, PinnedTrustManager.fingerprint(authority));
@@ -102,7 +102,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
                 + Base64.getUrlEncoder().withoutPadding().encodeToString(content.toByteArray());
     }
 
-    /** What is kept of a secret: enough to know it again. */
+    /** The SHA-256 of a secret, which is stored in place of the secret. */
     public static byte[] hash(byte[] secret) {
         try {
             return MessageDigest.getInstance("SHA-256").digest(secret);
@@ -111,7 +111,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
         }
     }
 
-    /** Nothing of the secret: this may come into a log. */
+    /** Omits the secret, so it is safe to log. */
     @Override
     public String toString() {
         return "a token for a %s at %s".formatted(role.word(), String.join(", ", coordinators));

@@ -27,16 +27,16 @@ import java.util.function.Function;
 import java.util.function.LongSupplier;
 import javax.net.ssl.SSLException;
 
-/** Asks coordinators for certificates, one after the other until one has a word to say. */
+/** Requests node certificates, trying the coordinators in turn until one gives a final response. */
 public final class Joining {
-    private static final long ANSWER_MILLIS = 15_000;
-    private static final int MAX_ANSWER_BYTES = 64 * 1024;
+    private static final long TIMEOUT_MILLIS = 15_000;
+    private static final int MAX_RESPONSE_BYTES = 64 * 1024;
 
-    /** How often each is asked: one that is busy hangs up on slow handshakes. */
+    /** Attempts per coordinator: a busy one closes slow handshakes. */
     private static final int ROUNDS = 3;
 
     /**
-     * Between rounds, and as much again by chance, so that many who began at once do not go on so.
+     * The pause between rounds, plus up to as much jitter, so that nodes do not retry in lockstep.
      */
     private static final int PAUSE_MILLIS = 500;
 
@@ -45,7 +45,9 @@ public final class Joining {
     private final Time time;
 
     /**
-     * @param folder where the node's key is, and its certificate is kept
+     * Creates the client.
+     *
+     * @param folder holds the node's key and receives its certificate
      */
     public Joining(NodeFolder folder, LongSupplier unixMillis) {
         this(folder, unixMillis, Time.system());
@@ -63,19 +65,19 @@ public final class Joining {
     }
 
     /**
-     * Joins with a token and keeps the certificate.
+     * Joins with a token and saves the certificate.
      *
-     * @param id the node's, unique among those of its role
-     * @param hosts names it is reached under; coordinators only
-     * @throws IdentityException in a sentence, if no coordinator lets it in
+     * @param id the node's id, unique within its role
+     * @param hosts the node's host names; for coordinators only
+     * @throws IdentityException if no coordinator admits the node
      */
     public Credentials join(JoinToken token, String id, List<String> hosts)
             throws IdentityException {
-        folder.checkRoom();
-        SslContext pinned = pinned(token);
-        return ask(
+        folder.checkDiskSpace();
+        SslContext sslContext = pinnedContext(token);
+        return requestCertificate(
                 token.coordinators(),
-                at -> NettyChannelBuilder.forTarget(at).sslContext(pinned),
+                address -> NettyChannelBuilder.forTarget(address).sslContext(sslContext),
                 token.role(),
                 id,
                 hosts,
@@ -83,25 +85,25 @@ public final class Joining {
     }
 
     /**
-     * Has a certificate renewed and keeps the new one.
+     * Renews a certificate and saves the new one.
      *
-     * @param coordinators where they are reached
-     * @throws IdentityException in a sentence, if no coordinator does
+     * @param coordinators the coordinators' addresses
+     * @throws IdentityException if no coordinator renews it
      */
     public Credentials renew(Credentials old, List<String> coordinators, List<String> hosts)
             throws IdentityException {
         JoinToken pin = JoinToken.of(coordinators, old.authority(), new byte[0], old.name().role());
-        SslContext pinned = pinned(pin);
-        return ask(
+        SslContext sslContext = pinnedContext(pin);
+        return requestCertificate(
                 coordinators,
-                at -> NettyChannelBuilder.forTarget(at).sslContext(pinned),
+                address -> NettyChannelBuilder.forTarget(address).sslContext(sslContext),
                 old.name().role(),
                 old.name().id(),
                 hosts,
                 new byte[0]);
     }
 
-    private SslContext pinned(JoinToken token) throws IdentityException {
+    private SslContext pinnedContext(JoinToken token) throws IdentityException {
         try {
             return GrpcSslContexts.configure(
                             SslContextBuilder.forClient()
@@ -115,9 +117,9 @@ public final class Joining {
         }
     }
 
-    private Credentials ask(
+    private Credentials requestCertificate(
             List<String> coordinators,
-            Function<String, NettyChannelBuilder> way,
+            Function<String, NettyChannelBuilder> channelFactory,
             Role role,
             String id,
             List<String> hosts,
@@ -126,7 +128,7 @@ public final class Joining {
         NodeKey nodeKey = folder.key();
         try {
             KeyPair tlsKey = Credentials.newKey();
-            MessageLite wish =
+            MessageLite payload =
                     CertificateWish.newBuilder()
                             .setRole(role.toWire())
                             .setId(id)
@@ -136,12 +138,12 @@ public final class Joining {
                             .build();
             CertificateRequest request =
                     CertificateRequest.newBuilder()
-                            .setWish(wish.toByteString())
-                            .setSignature(ByteString.copyFrom(nodeKey.sign(wish.toByteArray())))
+                            .setWish(payload.toByteString())
+                            .setSignature(ByteString.copyFrom(nodeKey.sign(payload.toByteArray())))
                             .setSecret(ByteString.copyFrom(secret))
                             .build();
-            CertificateReply reply = askOneByOne(coordinators, way, request);
-            Credentials credentials = read(reply, tlsKey);
+            CertificateReply reply = tryCoordinators(coordinators, channelFactory, request);
+            Credentials credentials = readReply(reply, tlsKey);
             if (credentials.name().role() != role || !credentials.name().id().equals(id)) {
                 throw new IdentityException("the coordinator made a certificate for another node");
             }
@@ -153,48 +155,49 @@ public final class Joining {
         }
     }
 
-    private static Credentials read(CertificateReply reply, KeyPair tlsKey)
+    private static Credentials readReply(CertificateReply reply, KeyPair tlsKey)
             throws GeneralSecurityException {
         if (reply.getCertificatesCount() != 2) {
             throw new GeneralSecurityException("it does not hold two certificates");
         }
-        X509Certificate own = Pem.certificate(reply.getCertificates(0).toByteArray());
+        X509Certificate certificate = Pem.certificate(reply.getCertificates(0).toByteArray());
         X509Certificate authority = Pem.certificate(reply.getCertificates(1).toByteArray());
-        if (!own.getPublicKey().equals(tlsKey.getPublic())) {
+        if (!certificate.getPublicKey().equals(tlsKey.getPublic())) {
             throw new GeneralSecurityException("the certificate is for another key");
         }
-        return Credentials.of(tlsKey.getPrivate(), own, authority);
+        return Credentials.of(tlsKey.getPrivate(), certificate, authority);
     }
 
-    private CertificateReply askOneByOne(
+    private CertificateReply tryCoordinators(
             List<String> coordinators,
-            Function<String, NettyChannelBuilder> way,
+            Function<String, NettyChannelBuilder> channelFactory,
             CertificateRequest request)
             throws IdentityException {
-        String last = "no coordinator is known";
-        List<String> asked =
+        String lastError = "no coordinator is known";
+        List<String> attempts =
                 Collections.nCopies(ROUNDS, coordinators).stream().flatMap(List::stream).toList();
-        for (int i = 0; i < asked.size(); i++) {
+        for (int i = 0; i < attempts.size(); i++) {
             if (i > 0 && i % coordinators.size() == 0) {
                 pause();
             }
-            String at = asked.get(i);
+            String address = attempts.get(i);
             ManagedChannel channel =
-                    way.apply(at)
+                    channelFactory
+                            .apply(address)
                             .proxyDetector(target -> null)
-                            .maxInboundMessageSize(MAX_ANSWER_BYTES)
+                            .maxInboundMessageSize(MAX_RESPONSE_BYTES)
                             .disableRetry()
                             .build();
             try {
                 IdentityGrpc.IdentityBlockingStub stub =
                         IdentityGrpc.newBlockingStub(channel)
                                 .withDeadlineAfter(
-                                        time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS);
+                                        time.stretch(TIMEOUT_MILLIS), TimeUnit.MILLISECONDS);
                 return request.getSecret().isEmpty() ? stub.renew(request) : stub.join(request);
             } catch (StatusRuntimeException e) {
-                last = at + ": " + SpokenStatus.of(e.getStatus());
+                lastError = address + ": " + SpokenStatus.of(e.getStatus());
                 if (isFinal(e.getStatus())) {
-                    throw new IdentityException(last, e);
+                    throw new IdentityException(lastError, e);
                 }
             } finally {
                 channel.shutdownNow();
@@ -202,7 +205,7 @@ public final class Joining {
         }
         throw new IdentityException(
                 "no coordinator gives a certificate (%s): see that one runs there, and that this machine reaches it"
-                        .formatted(last));
+                        .formatted(lastError));
     }
 
     private void pause() {

@@ -9,19 +9,19 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Where a node keeps who it is: {@code node-key}, its own; {@code credentials.pem}, its certificate
- * and the key of that; {@code ca.pem}, the co-operative's certificate, which is no secret; {@code
- * coordinators}, where they are reached; and, at coordinators that make members, {@code
- * authority.pem}. All of it readable by its owner only.
+ * The directory that stores a node's identity, readable only by its owner. It holds {@code
+ * node-key} (the permanent identity key), {@code credentials.pem} (the TLS certificate and its
+ * key), {@code ca.pem} (the public CA certificate), {@code coordinators} (their addresses) and, on
+ * coordinators that issue certificates, {@code authority.pem} (the CA key).
  */
 public final class NodeFolder {
-    /** What the folder is called in a node's data folder. */
+    /** The directory's name inside a node's data directory. */
     public static final String NAME = "tls";
 
     private static final String CREDENTIALS = "credentials.pem";
 
-    /** More than all files of the folder take. */
-    private static final int ROOM_BYTES = 64 * 1024;
+    /** More than the total size of all files. */
+    private static final int REQUIRED_SPACE_BYTES = 64 * 1024;
 
     private static final String AUTHORITY = "authority.pem";
 
@@ -31,25 +31,25 @@ public final class NodeFolder {
         this.folder = folder;
     }
 
-    /** The folder within a node's data folder; nothing is made yet. */
+    /** Locates the directory inside a node's data directory, without creating it. */
     public static NodeFolder in(Path data) {
         return new NodeFolder(data.resolve(NAME));
     }
 
-    /** Where it is. */
+    /** The directory's path. */
     public Path path() {
         return folder;
     }
 
-    /** The co-operative's certificate as a file that others may have. */
+    /** The path of the CA certificate, which may be shared. */
     public Path publicCertificate() {
         return folder.resolve("ca.pem");
     }
 
     /**
-     * Who the node is; empty when it has not joined a co-operative.
+     * Reads the node's credentials; empty if it has not joined a co-operative.
      *
-     * @throws IdentityException if what is there cannot be read
+     * @throws IdentityException if the file is unreadable
      */
     public Optional<Credentials> credentials() throws IdentityException {
         Path file = folder.resolve(CREDENTIALS);
@@ -63,34 +63,34 @@ public final class NodeFolder {
         }
     }
 
-    /** The node's own key, made if there is none. */
+    /** Reads the node's identity key, generating it if needed. */
     public NodeKey key() throws IdentityException {
         Path file = folder.resolve("node-key");
         try {
             PrivateFiles.folder(folder);
-            return NodeKey.open(file);
+            return NodeKey.encodedPublicKey(file);
         } catch (IOException | GeneralSecurityException e) {
             throw unusable(file, e);
         }
     }
 
-    /** Makes sure that a certificate can be kept: a token is spent when it has been made. */
-    void checkRoom() throws IdentityException {
-        Path room = folder.resolve("room");
+    /** Checks that a certificate can be saved, because issuing one uses up the join token. */
+    void checkDiskSpace() throws IdentityException {
+        Path probeFile = folder.resolve("room");
         try {
             PrivateFiles.folder(folder);
-            PrivateFiles.write(room, new byte[ROOM_BYTES]);
-            Files.delete(room);
+            PrivateFiles.write(probeFile, new byte[REQUIRED_SPACE_BYTES]);
+            Files.delete(probeFile);
         } catch (IOException e) {
             throw unusable(folder, e);
         }
     }
 
-    /** Keeps a certificate, in place of one that is there. */
+    /** Saves the credentials, replacing any existing ones. */
     public void keep(Credentials credentials, List<String> coordinators) throws IdentityException {
         try {
             PrivateFiles.folder(folder);
-            Files.writeString(publicCertificate(), Pem.write(credentials.authority()));
+            Files.writeString(publicCertificate(), Pem.encode(credentials.authority()));
             if (!coordinators.isEmpty()) {
                 Files.writeString(
                         folder.resolve("coordinators"), String.join("\n", coordinators) + "\n");
@@ -101,7 +101,7 @@ public final class NodeFolder {
         }
     }
 
-    /** Where coordinators were reached when the certificate was made. */
+    /** The coordinators' addresses at the time when the certificate was issued. */
     public List<String> coordinators() throws IdentityException {
         Path file = folder.resolve("coordinators");
         try {
@@ -113,7 +113,7 @@ public final class NodeFolder {
         }
     }
 
-    /** The co-operative's authority, if this node has its key. */
+    /** The co-operative's CA, if this node has its key. */
     public Optional<CertificateAuthority> authority(SecureRandom random) throws IdentityException {
         Path file = folder.resolve(AUTHORITY);
         if (!Files.exists(file)) {
@@ -126,7 +126,7 @@ public final class NodeFolder {
         }
     }
 
-    /** Keeps a new authority's key; refuses to replace one. */
+    /** Saves a new CA; fails if one exists. */
     public void keep(CertificateAuthority authority) throws IdentityException {
         Path file = folder.resolve(AUTHORITY);
         try {

@@ -16,26 +16,26 @@ import java.util.Base64;
 import java.util.List;
 
 /**
- * A node's own Ed25519 key, made once and never changed. It signs what the node asks the
- * co-operative for; links are proved with other keys, which change with every certificate.
+ * A node's permanent Ed25519 identity key, which signs its certificate requests. TLS connections
+ * use separate keys that change with every certificate.
  */
 public final class NodeKey {
     private static final String ALGORITHM = "Ed25519";
 
-    private final PrivateKey secret;
-    private final byte[] open;
+    private final PrivateKey privateKey;
+    private final byte[] encodedPublicKey;
 
-    private NodeKey(PrivateKey secret, byte[] open) {
-        this.secret = secret;
-        this.open = open;
+    private NodeKey(PrivateKey privateKey, byte[] encodedPublicKey) {
+        this.privateKey = privateKey;
+        this.encodedPublicKey = encodedPublicKey;
     }
 
-    /** Reads it from a file, or makes one there. */
-    static NodeKey open(Path file) throws IOException, GeneralSecurityException {
+    /** Reads the key from a file, generating it first if the file does not exist. */
+    static NodeKey encodedPublicKey(Path file) throws IOException, GeneralSecurityException {
         if (!Files.exists(file)) {
             KeyPair pair = KeyPairGenerator.getInstance(ALGORITHM).generateKeyPair();
             String text =
-                    Pem.write(pair.getPrivate())
+                    Pem.encode(pair.getPrivate())
                             + Base64.getEncoder().encodeToString(pair.getPublic().getEncoded())
                             + "\n";
             PrivateFiles.write(file, text.getBytes(StandardCharsets.US_ASCII));
@@ -51,16 +51,16 @@ public final class NodeKey {
         }
     }
 
-    /** The open half, X.509 SubjectPublicKeyInfo, DER. */
+    /** The public key, as DER-encoded X.509 SubjectPublicKeyInfo. */
     public byte[] open() {
-        return open.clone();
+        return encodedPublicKey.clone();
     }
 
     /** Signs bytes. */
     public byte[] sign(byte[] bytes) {
         try {
             Signature signature = Signature.getInstance(ALGORITHM);
-            signature.initSign(secret);
+            signature.initSign(privateKey);
             signature.update(bytes);
             return signature.sign();
         } catch (GeneralSecurityException e) {
@@ -68,11 +68,11 @@ public final class NodeKey {
         }
     }
 
-    /** Whether whoever has the key signed these bytes. */
-    public static boolean verifies(byte[] open, byte[] bytes, byte[] signature) {
+    /** Verifies a signature with a DER-encoded public key. */
+    public static boolean verifies(byte[] encodedPublicKey, byte[] bytes, byte[] signature) {
         try {
             Signature verifier = Signature.getInstance(ALGORITHM);
-            verifier.initVerify(publicKey(open));
+            verifier.initVerify(publicKey(encodedPublicKey));
             verifier.update(bytes);
             return verifier.verify(signature);
         } catch (GeneralSecurityException e) {
@@ -80,7 +80,7 @@ public final class NodeKey {
         }
     }
 
-    private static PublicKey publicKey(byte[] open) throws GeneralSecurityException {
-        return KeyFactory.getInstance(ALGORITHM).generatePublic(new X509EncodedKeySpec(open));
+    private static PublicKey publicKey(byte[] encoded) throws GeneralSecurityException {
+        return KeyFactory.getInstance(ALGORITHM).generatePublic(new X509EncodedKeySpec(encoded));
     }
 }

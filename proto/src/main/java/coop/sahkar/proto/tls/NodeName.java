@@ -13,13 +13,13 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Whose a certificate is. It stands there as the address {@code
+ * The node identity in a certificate, stored as the URI {@code
  * sahkar://co-operative/role/id/enrolment}.
  *
- * @param coop the co-operative
- * @param role what the node is
- * @param id its id, unique among those of its role
- * @param enrolment stands for its key; revoking goes by it
+ * @param coop the co-operative's name
+ * @param role the node's role
+ * @param id the node's id, unique within its role
+ * @param enrolment identifies the node's key; revocations refer to it
  */
 public record NodeName(String coop, Role role, String id, long enrolment) {
     private static final int URI_NAME = 6; // RFC 5280: GeneralName [6] uniformResourceIdentifier
@@ -31,9 +31,9 @@ public record NodeName(String coop, Role role, String id, long enrolment) {
             Pattern.compile("sahkar://([^/]+)/([a-z]+)/([^/]+)/([0-9a-f]{16})");
 
     /**
-     * Checks it.
+     * Validates the names.
      *
-     * @throws IllegalArgumentException in a sentence
+     * @throws IllegalArgumentException if the co-operative's name or the id is invalid
      */
     public NodeName {
         if (!COOP.matcher(coop).matches()) {
@@ -48,24 +48,24 @@ public record NodeName(String coop, Role role, String id, long enrolment) {
     }
 
     /**
-     * The name of a node with this key. The enrolment's number is a hash: a key that was revoked
-     * gets no other one by joining again.
+     * Derives the identity of a node with this key. The enrolment is a hash, so a revoked key
+     * cannot get a new one by joining again.
      *
-     * @param nodeKey its Ed25519 key, X.509 SubjectPublicKeyInfo
+     * @param nodeKey the node's Ed25519 public key, as X.509 SubjectPublicKeyInfo
      */
     public static NodeName of(String coop, Role role, String id, byte[] nodeKey) {
         byte[] label = (role.word() + "/" + id + "/").getBytes(StandardCharsets.UTF_8);
-        byte[] all = Arrays.copyOf(label, label.length + nodeKey.length);
-        System.arraycopy(nodeKey, 0, all, label.length, nodeKey.length);
-        return new NodeName(coop, role, id, ByteBuffer.wrap(JoinToken.hash(all)).getLong());
+        byte[] hashInput = Arrays.copyOf(label, label.length + nodeKey.length);
+        System.arraycopy(nodeKey, 0, hashInput, label.length, nodeKey.length);
+        return new NodeName(coop, role, id, ByteBuffer.wrap(JoinToken.hash(hashInput)).getLong());
     }
 
-    /** The address that stands in the certificate. */
+    /** The URI that is stored in the certificate. */
     public String address() {
         return "sahkar://%s/%s/%s/%016x".formatted(coop, role.word(), id, enrolment);
     }
 
-    /** Whose a certificate is; empty if it names nobody, or more than one. */
+    /** Reads the identity from a certificate; empty unless it has exactly one. */
     public static Optional<NodeName> of(X509Certificate certificate) {
         try {
             Collection<List<?>> names = certificate.getSubjectAlternativeNames();
@@ -77,19 +77,19 @@ public record NodeName(String coop, Role role, String id, long enrolment) {
                             .filter(name -> name.get(0).equals(URI_NAME))
                             .map(name -> String.valueOf(name.get(name.size() - 1)))
                             .toList();
-            return addresses.size() == 1 ? read(addresses.get(0)) : Optional.empty();
+            return addresses.size() == 1 ? parse(addresses.get(0)) : Optional.empty();
         } catch (CertificateParsingException e) {
             return Optional.empty();
         }
     }
 
-    private static Optional<NodeName> read(String address) {
+    private static Optional<NodeName> parse(String address) {
         Matcher matcher = ADDRESS.matcher(address);
         if (!matcher.matches()) {
             return Optional.empty();
         }
         try {
-            return Role.ofWord(matcher.group(2))
+            return Role.fromLabel(matcher.group(2))
                     .map(role ->
                             new NodeName(
                                     matcher.group(1),
@@ -101,7 +101,7 @@ public record NodeName(String coop, Role role, String id, long enrolment) {
         }
     }
 
-    /** As sentences name it. */
+    /** The role and id, for messages. */
     @Override
     public String toString() {
         return role.word() + " " + id;

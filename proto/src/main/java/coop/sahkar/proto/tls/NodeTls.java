@@ -17,66 +17,68 @@ import javax.net.ssl.X509ExtendedTrustManager;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A node's end of encrypted links: TLS 1.3, both ends with a certificate of the co-operative. Safe
- * for use by many threads.
+ * A node's mutual TLS 1.3 configuration; both ends need a certificate from the co-operative's CA.
+ * Thread-safe.
  */
 public final class NodeTls {
-    /** The only version that is spoken. */
+    /** The only supported TLS version. */
     public static final String PROTOCOL = "TLSv1.3";
 
-    /** A handshake that takes longer is given up. */
+    /** The handshake timeout. */
     public static final long HANDSHAKE_MILLIS = 5_000;
 
     private final LongSupplier unixMillis;
     private final Revocations revocations = new Revocations();
-    private final RotatingKeyManager key;
+    private final RotatingKeyManager keyManager;
     private volatile Credentials credentials;
 
     /**
-     * @param unixMillis the time that certificates are checked with
+     * Creates the configuration.
+     *
+     * @param unixMillis the clock for checking certificate validity
      */
     public NodeTls(Credentials credentials, LongSupplier unixMillis) {
         this.credentials = credentials;
         this.unixMillis = unixMillis;
-        this.key = new RotatingKeyManager(this::credentials);
+        this.keyManager = new RotatingKeyManager(this::credentials);
     }
 
-    /** What is shown at present. */
+    /** The current credentials. */
     public Credentials credentials() {
         return credentials;
     }
 
-    /** Shows others from now on; connections that stand go on. */
+    /** Uses new credentials for future handshakes; existing connections are unaffected. */
     public void renew(Credentials newer) {
         credentials = newer;
     }
 
-    /** Who this node is. */
+    /** This node's identity. */
     public NodeName self() {
         return credentials.name();
     }
 
-    /** Whose certificates count no more. */
+    /** The revocation list. */
     public Revocations revocations() {
         return revocations;
     }
 
-    /** Shows this node's newest certificate. */
+    /** A key manager that presents this node's newest certificate. */
     public X509ExtendedKeyManager keyManager() {
-        return key;
+        return keyManager;
     }
 
-    /** Lets nobody in but whom the rule allows. */
+    /** A trust manager that accepts only the peers that the rule allows. */
     public X509ExtendedTrustManager trust(PeerRule rule) {
         return new PeerTrustManager(credentials.authority(), rule, revocations.test(), unixMillis);
     }
 
-    /** For dialling somebody by gRPC, or by anything else in Netty. */
+    /** Creates a client context, for outgoing gRPC or other Netty connections. */
     public SslContext dialling(PeerRule rule) {
         try {
             return GrpcSslContexts.configure(
                             SslContextBuilder.forClient()
-                                    .keyManager(key)
+                                    .keyManager(keyManager)
                                     .trustManager(trust(rule))
                                     .protocols(PROTOCOL),
                             SslProvider.JDK)
@@ -86,18 +88,19 @@ public final class NodeTls {
         }
     }
 
-    /** For being dialled; whoever does must show a certificate. */
+    /** Creates a server context that requires a client certificate. */
     public SslContext serving(PeerRule rule) {
         try {
             SslContext context =
                     GrpcSslContexts.configure(
-                                    SslContextBuilder.forServer(key)
+                                    SslContextBuilder.forServer(keyManager)
                                             .trustManager(trust(rule))
                                             .clientAuth(ClientAuth.REQUIRE)
                                             .protocols(PROTOCOL),
                                     SslProvider.JDK)
                             .build();
-            context.sessionContext().setSessionTimeout(1); // who resumes is not looked at again
+            context.sessionContext()
+                    .setSessionTimeout(1); // resumed sessions skip the certificate check
             return context;
         } catch (SSLException e) {
             throw new IllegalStateException("every Java speaks " + PROTOCOL, e);
@@ -105,9 +108,9 @@ public final class NodeTls {
     }
 
     /**
-     * Who is at the other end of a connection.
+     * The peer's identity, if it presented a certificate.
      *
-     * @param session null for a connection that is not encrypted
+     * @param session null for a plaintext connection
      */
     public static Optional<NodeName> peer(@Nullable SSLSession session) {
         if (session == null) {

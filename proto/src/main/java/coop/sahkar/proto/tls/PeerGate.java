@@ -15,8 +15,8 @@ import javax.net.ssl.SSLSession;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets calls through only from nodes that may make them, before anything of a call is read, and
- * looks at each call anew, so that a revoked node's connection is worth nothing.
+ * A gRPC interceptor that authorizes calls by client certificate before any message is read. It
+ * checks every call, so revocation also affects existing connections.
  */
 public final class PeerGate implements ServerInterceptor {
     private static final Context.Key<NodeName> CALLER = Context.key("sahkar-caller");
@@ -24,33 +24,36 @@ public final class PeerGate implements ServerInterceptor {
     private final NodeTls tls;
     private final Function<ServerCall<?, ?>, @Nullable SSLSession> sessions;
     private final Map<String, PeerRule> rules;
-    private final Set<String> open;
-    private final PeerRule others;
-    private final Runnable onRefusal;
+    private final Set<String> publicMethods;
+    private final PeerRule defaultRule;
+    private final Runnable onRejected;
 
     /**
-     * @param sessions finds the encryption of a call's connection; null in the open
-     * @param rules who may call a service, or a method, by its full name; the method's goes first
-     * @param open services and methods, by full name, that anybody may call
-     * @param others who may call what is not named
-     * @param onRefusal hears of each call that was not let through
+     * Creates the interceptor.
+     *
+     * @param sessions returns a call's TLS session, or null for plaintext
+     * @param rules the allowed peers by full service or method name; a method's rule takes
+     *     precedence
+     * @param publicMethods the full names of services and methods that need no certificate
+     * @param defaultRule the rule for all other methods
+     * @param onRejected runs for each rejected call
      */
     public PeerGate(
             NodeTls tls,
             Function<ServerCall<?, ?>, @Nullable SSLSession> sessions,
             Map<String, PeerRule> rules,
-            Set<String> open,
-            PeerRule others,
-            Runnable onRefusal) {
+            Set<String> publicMethods,
+            PeerRule defaultRule,
+            Runnable onRejected) {
         this.tls = tls;
         this.sessions = sessions;
         this.rules = Map.copyOf(rules);
-        this.open = Set.copyOf(open);
-        this.others = others;
-        this.onRefusal = onRefusal;
+        this.publicMethods = Set.copyOf(publicMethods);
+        this.defaultRule = defaultRule;
+        this.onRejected = onRejected;
     }
 
-    /** Who makes the call that runs on this thread; empty in the open. */
+    /** The identity of the current call's client; empty if it presented no certificate. */
     public static Optional<NodeName> caller() {
         return Optional.ofNullable(CALLER.get());
     }
@@ -59,12 +62,12 @@ public final class PeerGate implements ServerInterceptor {
     public <Q, A> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, A> call, Metadata headers, ServerCallHandler<Q, A> next) {
         NodeName peer = NodeTls.peer(sessions.apply(call)).orElse(null);
-        PeerRule rule = rule(call);
+        PeerRule rule = ruleFor(call);
         if (rule != null) {
-            Status problem = problem(peer, rule);
-            if (problem != null) {
-                onRefusal.run();
-                call.close(problem, new Metadata());
+            Status rejection = authorize(peer, rule);
+            if (rejection != null) {
+                onRejected.run();
+                call.close(rejection, new Metadata());
                 return new ServerCall.Listener<>() {};
             }
         }
@@ -74,17 +77,17 @@ public final class PeerGate implements ServerInterceptor {
                         Context.current().withValue(CALLER, peer), call, headers, next);
     }
 
-    private @Nullable PeerRule rule(ServerCall<?, ?> call) {
+    private @Nullable PeerRule ruleFor(ServerCall<?, ?> call) {
         var method = call.getMethodDescriptor();
         String service = String.valueOf(method.getServiceName());
-        if (open.contains(method.getFullMethodName()) || open.contains(service)) {
+        if (publicMethods.contains(method.getFullMethodName()) || publicMethods.contains(service)) {
             return null;
         }
         PeerRule exact = rules.get(method.getFullMethodName());
-        return exact != null ? exact : rules.getOrDefault(service, others);
+        return exact != null ? exact : rules.getOrDefault(service, defaultRule);
     }
 
-    private @Nullable Status problem(@Nullable NodeName peer, PeerRule rule) {
+    private @Nullable Status authorize(@Nullable NodeName peer, PeerRule rule) {
         if (peer == null) {
             return Status.UNAUTHENTICATED.withDescription(
                     "this takes a certificate of the co-operative: join it with a token first");

@@ -6,10 +6,10 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * Who may be at the other end of a link.
+ * Defines which peers a TLS connection accepts.
  *
- * @param roles what it may be
- * @param id the only id it may have; empty for any
+ * @param roles the allowed roles
+ * @param id the required node id; empty for any
  */
 public record PeerRule(Set<Role> roles, String id) {
     /** Any coordinator. */
@@ -18,34 +18,35 @@ public record PeerRule(Set<Role> roles, String id) {
     /** Any worker. */
     public static final PeerRule WORKER = any(Role.WORKER);
 
-    /** Whoever belongs to the co-operative. */
+    /** Any node of the co-operative. */
     public static final PeerRule MEMBER = any(Role.values());
 
     public PeerRule {
         roles = Set.copyOf(roles);
     }
 
-    /** Anybody with one of these roles. */
+    /** Any node with one of these roles. */
     public static PeerRule any(Role... roles) {
         Set<Role> all = EnumSet.noneOf(Role.class);
         all.addAll(Arrays.asList(roles));
         return new PeerRule(all, "");
     }
 
-    /** One worker. */
+    /** Only the worker with this id. */
     public static PeerRule worker(String id) {
         return new PeerRule(Set.of(Role.WORKER), id);
     }
 
-    /** Whether it may be that node. */
+    /** Whether the rule accepts the node. */
     public boolean allows(NodeName name) {
         return roles.contains(name.role()) && (id.isEmpty() || id.equals(name.id()));
     }
 
-    /** As sentences name it. */
+    /** The allowed roles and id, for messages. */
     @Override
     public String toString() {
-        String words = roles.stream().map(Role::word).sorted().collect(Collectors.joining(" or "));
-        return id.isEmpty() ? words : words + " " + id;
+        String roleNames =
+                roles.stream().map(Role::word).sorted().collect(Collectors.joining(" or "));
+        return id.isEmpty() ? roleNames : roleNames + " " + id;
     }
 }

@@ -15,9 +15,9 @@ import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 
 /**
- * Decides during a handshake whether the other end may be there: its certificate is of the
- * co-operative, in time and not revoked, and names who is expected. Names and addresses of hosts
- * don't matter: nodes move.
+ * Verifies a peer during the TLS handshake: its certificate must be signed by the co-operative's
+ * CA, be within its validity period, not be revoked, and name an expected node. Host names are not
+ * checked, because nodes change addresses.
  */
 final class PeerTrustManager extends ChainOnlyTrustManager {
     private final X509Certificate authority;
@@ -44,7 +44,7 @@ final class PeerTrustManager extends ChainOnlyTrustManager {
         try {
             PKIXParameters parameters =
                     new PKIXParameters(Set.of(new TrustAnchor(authority, null)));
-            parameters.setRevocationEnabled(false); // that goes by enrolments, see below
+            parameters.setRevocationEnabled(false); // revocation is checked by enrolment below
             parameters.setDate(Date.from(Instant.ofEpochMilli(unixMillis.getAsLong())));
             CertPathValidator.getInstance("PKIX")
                     .validate(

@@ -15,7 +15,7 @@ import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Keys and certificates as text. */
+/** PEM encoding and decoding of keys and certificates. */
 final class Pem {
     private static final int LINE_CHARS = 64;
     private static final int MAX_BLOCKS = 16;
@@ -24,22 +24,22 @@ final class Pem {
 
     private Pem() {}
 
-    static String write(PrivateKey key) {
-        return block("PRIVATE KEY", key.getEncoded());
+    static String encode(PrivateKey key) {
+        return encodeBlock("PRIVATE KEY", key.getEncoded());
     }
 
-    static String write(X509Certificate certificate) throws CertificateException {
-        return block("CERTIFICATE", certificate.getEncoded());
+    static String encode(X509Certificate certificate) throws CertificateException {
+        return encodeBlock("CERTIFICATE", certificate.getEncoded());
     }
 
-    private static String block(String kind, byte[] bytes) {
+    private static String encodeBlock(String label, byte[] bytes) {
         String body = Base64.getMimeEncoder(LINE_CHARS, new byte[] {'\n'}).encodeToString(bytes);
-        return "-----BEGIN %s-----%n%s%n-----END %s-----%n".formatted(kind, body, kind);
+        return "-----BEGIN %s-----%n%s%n-----END %s-----%n".formatted(label, body, label);
     }
 
     static List<X509Certificate> certificates(byte[] text) throws CertificateException {
         List<X509Certificate> found = new ArrayList<>();
-        for (byte[] der : blocks(text, "CERTIFICATE")) {
+        for (byte[] der : decodeBlocks(text, "CERTIFICATE")) {
             found.add(certificate(der));
         }
         return found;
@@ -51,9 +51,9 @@ final class Pem {
                         .generateCertificate(new ByteArrayInputStream(der));
     }
 
-    /** The first private key, of the algorithm that the caller expects. */
+    /** Decodes the first private key, which must use the given algorithm. */
     static PrivateKey key(byte[] text, String algorithm) throws GeneralSecurityException {
-        List<byte[]> keys = blocks(text, "PRIVATE KEY");
+        List<byte[]> keys = decodeBlocks(text, "PRIVATE KEY");
         if (keys.isEmpty()) {
             throw new GeneralSecurityException("there is no private key");
         }
@@ -61,11 +61,12 @@ final class Pem {
                 .generatePrivate(new PKCS8EncodedKeySpec(keys.get(0)));
     }
 
-    private static List<byte[]> blocks(byte[] text, String kind) throws CertificateException {
+    private static List<byte[]> decodeBlocks(byte[] text, String label)
+            throws CertificateException {
         List<byte[]> found = new ArrayList<>();
         Matcher matcher = BLOCK.matcher(new String(text, StandardCharsets.US_ASCII));
         while (found.size() < MAX_BLOCKS && matcher.find()) {
-            if (matcher.group(1).equals(kind)) {
+            if (matcher.group(1).equals(label)) {
                 try {
                     found.add(Base64.getMimeDecoder().decode(matcher.group(2)));
                 } catch (IllegalArgumentException e) {

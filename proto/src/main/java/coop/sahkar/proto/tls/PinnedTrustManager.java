@@ -7,8 +7,8 @@ import java.security.cert.X509Certificate;
 import java.util.function.LongSupplier;
 
 /**
- * Trusts coordinators of a co-operative of which nothing but the fingerprint of its certificate is
- * known, as a token tells it. They show that certificate behind their own.
+ * Trusts the coordinators of a co-operative that is known only by the CA fingerprint in a join
+ * token. Coordinators send the CA certificate after their own.
  */
 final class PinnedTrustManager extends ChainOnlyTrustManager {
     private final byte[] fingerprint;

@@ -11,7 +11,7 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
 
-/** Files that nobody but their owner can read, never half there. */
+/** Files that only their owner can read, written atomically. */
 public final class PrivateFiles {
     private static final int MAX_BYTES = 64 * 1024;
     private static final boolean POSIX =
@@ -19,26 +19,27 @@ public final class PrivateFiles {
 
     private PrivateFiles() {}
 
-    /** Makes a folder that only its owner can look into, unless it is there. */
+    /** Creates an owner-only directory if it does not exist. */
     public static void folder(Path folder) throws IOException {
         if (!Files.isDirectory(folder)) {
             Files.createDirectories(folder, mode("rwx------"));
         }
     }
 
-    /** Writes a file, in place of one that is there. */
+    /** Writes a file atomically, replacing any existing one. */
     public static void write(Path file, byte[] content) throws IOException {
         Path partial = file.resolveSibling(file.getFileName() + ".partial");
         Files.deleteIfExists(partial);
         Files.createFile(partial, mode("rw-------"));
         try (FileChannel channel = FileChannel.open(partial, StandardOpenOption.WRITE)) {
-            ByteBuffer left = ByteBuffer.wrap(content);
-            while (left.hasRemaining()) {
-                channel.write(left);
+            ByteBuffer buffer = ByteBuffer.wrap(content);
+            while (buffer.hasRemaining()) {
+                channel.write(buffer);
             }
             channel.force(true);
         } catch (IOException e) {
-            Files.deleteIfExists(partial); // where a disk is full it would take what is left
+            Files.deleteIfExists(
+                    partial); // on a full disk, the partial file would use up the remaining space
             throw e;
         }
         Files.move(partial, file, StandardCopyOption.ATOMIC_MOVE);

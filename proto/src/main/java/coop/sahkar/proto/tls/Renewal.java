@@ -10,32 +10,32 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has a node's certificate renewed when two thirds of its time are over; a node that was away for
- * longer has it renewed when it comes back, since it is known by its own key. Asks again every few
- * minutes while nobody answers.
+ * Renews a node's certificate after two thirds of its lifetime, and retries until a coordinator
+ * responds. A node that was offline past the expiry renews on its return, because its permanent key
+ * identifies it.
  */
 public final class Renewal implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Renewal.class);
     private static final long MAX_PAUSE_MILLIS = TimeUnit.MINUTES.toMillis(5);
     private static final long MIN_PAUSE_MILLIS = 1_000;
 
-    /** Where another certificate comes from. */
+    /** Obtains renewed certificates. */
     @FunctionalInterface
     public interface Source {
-        /** Asks for one; waits. */
+        /** Requests a renewed certificate; blocks until it arrives. */
         Credentials renewed(Credentials old) throws IdentityException;
     }
 
     private final NodeTls tls;
     private final Source source;
     private final LongSupplier unixMillis;
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService scheduler;
 
     private Renewal(NodeTls tls, Source source, LongSupplier unixMillis, Time time) {
         this.tls = tls;
         this.source = source;
         this.unixMillis = unixMillis;
-        this.thread = time.newScheduler("certificate-renewal");
+        this.scheduler = time.newScheduler("certificate-renewal");
     }
 
     /** Starts renewing, on a scheduler of the system clock. */
@@ -50,15 +50,15 @@ public final class Renewal implements AutoCloseable {
 
     private static Renewal start(NodeTls tls, Source source, LongSupplier unixMillis, Time time) {
         Renewal renewal = new Renewal(tls, source, unixMillis, time);
-        renewal.lookIn(0);
+        renewal.scheduleCheck(0);
         return renewal;
     }
 
-    private void lookIn(long millis) {
-        var unused = thread.schedule(this::look, millis, TimeUnit.MILLISECONDS);
+    private void scheduleCheck(long millis) {
+        var unused = scheduler.schedule(this::renewIfDue, millis, TimeUnit.MILLISECONDS);
     }
 
-    private void look() {
+    private void renewIfDue() {
         if (unixMillis.getAsLong() >= tls.credentials().renewAtMillis()) {
             try {
                 tls.renew(source.renewed(tls.credentials()));
@@ -67,19 +67,19 @@ public final class Renewal implements AutoCloseable {
                 LOG.warn("The certificate of {} is not renewed: {}", tls.self(), e.getMessage());
             }
         }
-        long left = tls.credentials().renewAtMillis() - unixMillis.getAsLong();
-        if (!thread.isShutdown()) {
-            lookIn(Math.max(MIN_PAUSE_MILLIS, Math.min(left, MAX_PAUSE_MILLIS)));
+        long remainingMillis = tls.credentials().renewAtMillis() - unixMillis.getAsLong();
+        if (!scheduler.isShutdown()) {
+            scheduleCheck(Math.max(MIN_PAUSE_MILLIS, Math.min(remainingMillis, MAX_PAUSE_MILLIS)));
         }
     }
 
-    /** The usual source: whoever of these coordinators answers. */
-    public static Source from(Joining joining, Supplier<List<String>> where) {
-        return old -> joining.renew(old, where.get(), List.of());
+    /** The standard source: the first of these coordinators that responds. */
+    public static Source from(Joining joining, Supplier<List<String>> coordinators) {
+        return old -> joining.renew(old, coordinators.get(), List.of());
     }
 
     @Override
     public void close() {
-        thread.shutdownNow();
+        scheduler.shutdownNow();
     }
 }

@@ -8,37 +8,37 @@ import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /**
- * Enrolments that were revoked, as coordinators say. Whoever keeps connections is told when there
- * are others, so that it ends those of revoked nodes. Safe for use by many threads.
+ * The revoked enrolments, as announced by coordinators. Listeners are notified of changes, so that
+ * they can close the connections of revoked nodes. Thread-safe.
  */
 public final class Revocations {
-    /** As many as are taken over from a coordinator. */
+    /** The maximum number of entries accepted from a coordinator. */
     public static final int MAX_REVOKED = 20_000;
 
     private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
-    private volatile Set<Long> numbers = Set.of();
+    private volatile Set<Long> enrolments = Set.of();
 
-    /** Takes the numbers of all that are revoked; what was known before is forgotten. */
+    /** Replaces the whole list of revoked enrolments. */
     public void replace(Collection<Long> revoked) {
-        Set<Long> taken =
+        Set<Long> updated =
                 revoked.stream().limit(MAX_REVOKED).collect(Collectors.toUnmodifiableSet());
-        if (!taken.equals(numbers)) {
-            numbers = taken;
+        if (!updated.equals(enrolments)) {
+            enrolments = updated;
             listeners.forEach(Runnable::run);
         }
     }
 
-    /** Whether a node's certificates count no more. */
+    /** Whether a node's certificates are revoked. */
     public boolean revoked(NodeName name) {
-        return numbers.contains(name.enrolment());
+        return enrolments.contains(name.enrolment());
     }
 
-    /** The same, as something to sift by. */
+    /** {@link #revoked} as a predicate. */
     public Predicate<NodeName> test() {
         return this::revoked;
     }
 
-    /** Tells when the list has changed. */
+    /** Registers a listener that runs when the list changes. */
     public void onChange(Runnable listener) {
         listeners.add(listener);
     }

@@ -4,11 +4,11 @@ import coop.sahkar.proto.v1.NodeRole;
 import java.util.Locale;
 import java.util.Optional;
 
-/** What a node may be. */
+/** A node's role in the co-operative. */
 public enum Role {
-    /** Decides, keeps the log, calls heads. */
+    /** Plans placements, keeps the replicated log and calls heads. */
     COORDINATOR(1),
-    /** Lends a machine. */
+    /** Serves layers on a donor's machine. */
     WORKER(2),
     /** Publishes models. */
     CLIENT(3);
@@ -19,17 +19,17 @@ public enum Role {
         this.number = number;
     }
 
-    /** Its number in logs and on the wire. */
+    /** The role's number in the replicated log and on the wire. */
     public int number() {
         return number;
     }
 
-    /** As certificates spell it. */
+    /** The lower-case name used in certificates. */
     public String word() {
         return name().toLowerCase(Locale.ROOT);
     }
 
-    /** The role of a number; empty if there is none. */
+    /** The role with this number; empty if there is none. */
     public static Optional<Role> of(int number) {
         for (Role role : values()) {
             if (role.number == number) {
@@ -39,16 +39,16 @@ public enum Role {
         return Optional.empty();
     }
 
-    static Optional<Role> ofWord(String word) {
+    static Optional<Role> fromLabel(String label) {
         for (Role role : values()) {
-            if (role.word().equals(word)) {
+            if (role.word().equals(label)) {
                 return Optional.of(role);
             }
         }
         return Optional.empty();
     }
 
-    /** The role as it travels. */
+    /** Converts to the wire enum. */
     public NodeRole toWire() {
         return switch (this) {
             case COORDINATOR -> NodeRole.NODE_ROLE_COORDINATOR;
@@ -58,9 +58,9 @@ public enum Role {
     }
 
     /**
-     * Reads a role that came over the wire.
+     * Converts from the wire enum.
      *
-     * @throws IllegalArgumentException if it is none that is known here
+     * @throws IllegalArgumentException if the role is unspecified or unknown
      */
     public static Role fromWire(NodeRole wire) {
         return switch (wire) {

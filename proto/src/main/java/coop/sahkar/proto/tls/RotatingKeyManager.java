@@ -10,41 +10,41 @@ import javax.net.ssl.X509ExtendedKeyManager;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Shows the newest credentials in every handshake. Those that a handshake began with stay its own:
- * its alias is the certificate's serial number.
+ * Presents the newest credentials in each handshake. The alias is the certificate's serial number,
+ * so a handshake in progress keeps the credentials that it started with.
  */
 final class RotatingKeyManager extends X509ExtendedKeyManager {
     private static final String KEY_TYPE = "EC";
 
-    private final Supplier<Credentials> newest;
-    private volatile @Nullable Credentials before;
-    private volatile Credentials last;
+    private final Supplier<Credentials> source;
+    private volatile @Nullable Credentials previous;
+    private volatile Credentials current;
 
-    RotatingKeyManager(Supplier<Credentials> newest) {
-        this.newest = newest;
-        this.last = newest.get();
+    RotatingKeyManager(Supplier<Credentials> source) {
+        this.source = source;
+        this.current = source.get();
     }
 
     private String alias() {
-        Credentials now = newest.get();
-        Credentials was = last;
-        if (!alias(now).equals(alias(was))) {
-            before = was;
-            last = now;
+        Credentials latest = source.get();
+        Credentials known = current;
+        if (!alias(latest).equals(alias(known))) {
+            previous = known;
+            current = latest;
         }
-        return alias(now);
+        return alias(latest);
     }
 
     private static String alias(Credentials credentials) {
         return credentials.certificate().getSerialNumber().toString(16);
     }
 
-    private Credentials of(String alias) {
-        Credentials older = before;
-        return older != null && alias(older).equals(alias) ? older : last;
+    private Credentials credentialsFor(String alias) {
+        Credentials older = previous;
+        return older != null && alias(older).equals(alias) ? older : current;
     }
 
-    private @Nullable String chosen(String[] types) {
+    private @Nullable String chooseAlias(String[] types) {
         for (String type : types) {
             if (type.startsWith(KEY_TYPE)) {
                 return alias();
@@ -60,13 +60,13 @@ final class RotatingKeyManager extends X509ExtendedKeyManager {
 
     @Override
     public @Nullable String chooseClientAlias(String[] types, Principal[] issuers, Socket socket) {
-        return chosen(types);
+        return chooseAlias(types);
     }
 
     @Override
     public @Nullable String chooseEngineClientAlias(
             String[] types, Principal[] issuers, SSLEngine engine) {
-        return chosen(types);
+        return chooseAlias(types);
     }
 
     @Override
@@ -76,23 +76,23 @@ final class RotatingKeyManager extends X509ExtendedKeyManager {
 
     @Override
     public @Nullable String chooseServerAlias(String type, Principal[] issuers, Socket socket) {
-        return chosen(new String[] {type});
+        return chooseAlias(new String[] {type});
     }
 
     @Override
     public @Nullable String chooseEngineServerAlias(
             String type, Principal[] issuers, SSLEngine engine) {
-        return chosen(new String[] {type});
+        return chooseAlias(new String[] {type});
     }
 
     @Override
     public X509Certificate[] getCertificateChain(String alias) {
-        Credentials shown = of(alias);
-        return new X509Certificate[] {shown.certificate(), shown.authority()};
+        Credentials credentials = credentialsFor(alias);
+        return new X509Certificate[] {credentials.certificate(), credentials.authority()};
     }
 
     @Override
     public PrivateKey getPrivateKey(String alias) {
-        return of(alias).key();
+        return credentialsFor(alias).key();
     }
 }

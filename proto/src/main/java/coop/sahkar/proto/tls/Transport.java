@@ -16,29 +16,30 @@ import java.util.function.Function;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
-/** How connections are made: in the open, on one machine, or encrypted. */
+/** The security of outgoing connections: plaintext, for use on one machine, or TLS. */
 public final class Transport {
-    /** In the open: nobody shows who he is. */
+    /** Plaintext, without authentication. */
     public static final Transport OPEN = new Transport(null, null);
 
     private final @Nullable NodeTls tls;
-    private final @Nullable Function<PeerRule, SslContext> dialling;
+    private final @Nullable Function<PeerRule, SslContext> clientContexts;
 
-    private Transport(@Nullable NodeTls tls, @Nullable Function<PeerRule, SslContext> dialling) {
+    private Transport(
+            @Nullable NodeTls tls, @Nullable Function<PeerRule, SslContext> clientContexts) {
         this.tls = tls;
-        this.dialling = dialling;
+        this.clientContexts = clientContexts;
     }
 
-    /** Encrypted, with this node's certificate. */
+    /** Mutual TLS with this node's certificate. */
     public static Transport of(NodeTls tls) {
         return new Transport(tls, tls::dialling);
     }
 
     /**
-     * Encrypted, without a certificate of one's own: for users.
+     * TLS without a client certificate, for API users.
      *
-     * @param certificate a file with the co-operative's certificate
-     * @throws IOException in a sentence, if it holds none
+     * @param certificate a file with the CA certificate
+     * @throws IOException if the file does not contain exactly one certificate
      */
     public static Transport trusting(Path certificate) throws IOException {
         try {
@@ -70,20 +71,20 @@ public final class Transport {
         }
     }
 
-    /** How certificates are shown and checked; empty without one of one's own. */
+    /** The node's TLS configuration; empty without a client certificate. */
     public Optional<NodeTls> tls() {
         return Optional.ofNullable(tls);
     }
 
-    /** Prepares a connection to a node. */
+    /** Creates a channel builder for a node. */
     public NettyChannelBuilder to(String target, PeerRule expected) {
         return secure(NettyChannelBuilder.forTarget(target), expected);
     }
 
-    /** Makes a connection that is being prepared one of this kind. */
+    /** Applies this transport's security to a channel builder. */
     public NettyChannelBuilder secure(NettyChannelBuilder builder, PeerRule expected) {
-        return dialling == null
+        return clientContexts == null
                 ? builder.usePlaintext()
-                : builder.useTransportSecurity().sslContext(dialling.apply(expected));
+                : builder.useTransportSecurity().sslContext(clientContexts.apply(expected));
     }
 }

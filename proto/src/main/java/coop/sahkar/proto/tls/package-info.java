@@ -1,7 +1,4 @@
-/**
- * Who is who: nodes' keys and certificates, how a node joins a co-operative, and encrypted links on
- * which both ends have shown who they are.
- */
+/** Node identity: keys, certificates, joining a co-operative, and mutual TLS between nodes. */
 @NullMarked
 package coop.sahkar.proto.tls;
 

@@ -2,27 +2,30 @@ package coop.sahkar.worker.agent;
 
 import coop.sahkar.worker.store.ShardKey;
 
-/** Something to do so that a worker comes nearer to what the pool wants of it. */
+/** A step that moves a worker's shards towards the desired state. */
 public sealed interface Action {
-    /** Get its file onto the disk. Also the new try of one that failed. */
+    /** Downloads the shard file. Also used to retry a failed shard. */
     record Fetch(DesiredShard shard) implements Action {}
 
-    /** Load it into memory. */
+    /** Loads the shard into memory. */
     record Load(ShardKey key) implements Action {}
 
-    /** Let the ring and the head know it. */
+    /** Registers the shard so that it accepts sessions. */
     record Serve(ShardKey key) implements Action {}
 
-    /** Take no new sessions. */
+    /** Stops accepting new sessions. */
     record Drain(ShardKey key) implements Action {}
 
-    /** Stop whatever is done with it, free its memory and forget it. Its file stays for a while. */
+    /**
+     * Cancels all work on the shard, frees its memory and removes it. Its file stays cached for a
+     * while.
+     */
     record Drop(ShardKey key) implements Action {}
 
     /**
-     * It can't be had.
+     * Marks the shard as failed.
      *
-     * @param why in a sentence
+     * @param reason a user-facing message
      */
-    record Fail(ShardKey key, String why) implements Action {}
+    record Fail(ShardKey key, String reason) implements Action {}
 }

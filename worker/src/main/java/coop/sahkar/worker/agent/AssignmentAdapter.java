@@ -9,7 +9,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Assignments as they come over the wire. */
+/** Converts and validates assignments received over the wire. */
 final class AssignmentAdapter {
     private static final int MAX_SOURCES = 256;
 
@@ -18,7 +18,7 @@ final class AssignmentAdapter {
     /**
      * Reads an assignment.
      *
-     * @throws IllegalArgumentException in a sentence, if it breaks the protocol
+     * @throws IllegalArgumentException if it violates the protocol
      */
     static DesiredState read(Assignment wire) {
         if (wire.getShardsCount() > Limits.MAX_ASSIGNED_SHARDS) {
@@ -35,15 +35,17 @@ final class AssignmentAdapter {
                                 .formatted(Integer.toUnsignedString(cells), Limits.MAX_POSITIONS));
             }
             ShardKey key = new ShardKey(shard.getModelId(), Wire.fromWire(shard.getSpan()));
-            shards.add(new DesiredShard(key, cells, sources(shard.getSourcesList()), draft(shard)));
+            shards.add(
+                    new DesiredShard(
+                            key, cells, limitSources(shard.getSourcesList()), draft(shard)));
         }
         return new DesiredState(wire.getGeneration(), shards);
     }
 
     /**
-     * What lies here and with nobody else.
+     * The shards of which this worker has the only copy.
      *
-     * @throws IllegalArgumentException in a sentence, if it names no shards
+     * @throws IllegalArgumentException if an entry is not a valid shard
      */
     static List<ShardKey> lastCopies(Assignment wire) {
         return wire.getLastCopiesList().stream()
@@ -52,14 +54,15 @@ final class AssignmentAdapter {
                 .toList();
     }
 
-    private static List<String> sources(List<String> all) {
-        return all.subList(0, Math.min(MAX_SOURCES, all.size()));
+    private static List<String> limitSources(List<String> sources) {
+        return sources.subList(0, Math.min(MAX_SOURCES, sources.size()));
     }
 
     private static @Nullable DesiredDraft draft(AssignedShard shard) {
         return shard.hasDraft() && shard.getSpan().getFirst() == 0
                 ? new DesiredDraft(
-                        shard.getDraft().getModelId(), sources(shard.getDraft().getSourcesList()))
+                        shard.getDraft().getModelId(),
+                        limitSources(shard.getDraft().getSourcesList()))
                 : null;
     }
 }

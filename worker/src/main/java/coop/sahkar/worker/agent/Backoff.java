@@ -3,11 +3,10 @@ package coop.sahkar.worker.agent;
 import java.util.random.RandomGenerator;
 
 /**
- * How long to wait before the next try: longer each time, never beyond a bound, and never the same
- * for all workers at once.
+ * Capped exponential backoff with jitter.
  *
- * @param firstMillis after the first failure
- * @param maxMillis at most
+ * @param firstMillis the delay after the first failure
+ * @param maxMillis the maximum delay
  */
 public record Backoff(long firstMillis, long maxMillis) {
     private static final int MAX_DOUBLINGS = 30;
@@ -19,14 +18,14 @@ public record Backoff(long firstMillis, long maxMillis) {
     }
 
     /**
-     * Between half of the doubled wait and all of it.
+     * A random delay between half of the exponential delay and all of it.
      *
-     * @param failures how many there were in a row, at least 1
+     * @param failures the number of consecutive failures, at least 1
      */
     public long millis(int failures, RandomGenerator random) {
         int doublings = Math.min(failures - 1, MAX_DOUBLINGS);
-        long most = Math.min(maxMillis, firstMillis << doublings);
-        long wait = most > 0 ? most : maxMillis;
-        return wait / 2 + random.nextLong(wait / 2 + 1);
+        long doubled = Math.min(maxMillis, firstMillis << doublings);
+        long ceiling = doubled > 0 ? doubled : maxMillis;
+        return ceiling / 2 + random.nextLong(ceiling / 2 + 1);
     }
 }

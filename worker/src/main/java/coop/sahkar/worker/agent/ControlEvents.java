@@ -8,45 +8,46 @@ import coop.sahkar.proto.v1.Welcome;
 import java.util.List;
 import java.util.Optional;
 
-/** What coordinators say to a worker. Called from one thread; must not block it. */
+/** Receives the coordinators' messages to a worker. Called from one thread; must not block. */
 interface ControlEvents {
     /**
-     * A coordinator knows the worker; also under an address that is not used besides another of it.
+     * A coordinator has registered the worker. Also called for a duplicate address of that
+     * coordinator, which is otherwise unused.
      *
-     * @param relayToken proves to its relay that it does
+     * @param relayToken authenticates the worker to the coordinator's relay
      */
-    void known(String coordinator, ByteString relayToken);
+    void onRelayToken(String coordinator, ByteString relayToken);
 
-    /** A coordinator let the worker in. */
-    void welcomed(String coordinator, Welcome welcome);
+    /** A coordinator admitted the worker. */
+    void onWelcome(String coordinator, Welcome welcome);
 
     /**
-     * A coordinator tried to dial this worker.
+     * A coordinator tried to connect to the worker's endpoint.
      *
-     * @param fault why it did not find it; empty when it did
+     * @param error the reason for the failure; empty on success
      */
-    void dialled(String coordinator, Optional<String> fault);
+    void onReachability(String coordinator, Optional<String> error);
 
-    /** A coordinator says what the worker should hold. */
-    void assigned(String coordinator, Assignment assignment);
+    /** A coordinator sent the shards that the worker should hold. */
+    void onAssignment(String coordinator, Assignment assignment);
 
-    /** A coordinator says which peers the worker should measure the way to. */
-    void measure(String coordinator, MeasurePeers measure);
+    /** A coordinator named the peers whose latency the worker should measure. */
+    void onMeasurePeers(String coordinator, MeasurePeers measure);
 
-    /** A coordinator says whose certificates count no more; replaces what it said before. */
-    void revoked(String coordinator, Revocations revocations);
+    /** A coordinator sent its revocation list, which replaces its previous one. */
+    void onRevocations(String coordinator, Revocations revocations);
 
     /**
-     * A coordinator has said where all of them are reached.
+     * A coordinator announced the addresses of all coordinators.
      *
-     * @param gateways every address at which one is looked for now, host:port
+     * @param gateways all coordinator addresses currently in use, {@code host:port}
      */
-    void coordinators(String coordinator, List<String> gateways);
+    void onCoordinators(String coordinator, List<String> gateways);
 
     /**
-     * A coordinator is not reached, or does not let the worker in.
+     * A coordinator is unreachable or rejected the worker.
      *
-     * @param why in a sentence
+     * @param reason a message for the donor
      */
-    void detached(String coordinator, String why, DetachCause cause);
+    void onDetached(String coordinator, String reason, DetachCause cause);
 }

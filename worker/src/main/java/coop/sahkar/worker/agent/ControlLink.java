@@ -34,26 +34,26 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The stream to one coordinator: hello, then reports; it comes back by itself, for ever. Everything
- * here happens on the one thread it is given.
+ * The control stream to one coordinator: sends a hello, then periodic reports, and reconnects
+ * indefinitely. Confined to the thread of the given executor.
  */
 final class ControlLink {
     private static final Logger LOG = LoggerFactory.getLogger(ControlLink.class);
-    private static final long WELCOME_MILLIS = 10_000;
+    private static final long WELCOME_TIMEOUT_MILLIS = 10_000;
     private static final long KEEP_ALIVE_SECONDS = 10;
     private static final long KEEP_ALIVE_TIMEOUT_SECONDS = 5;
     private static final int MIN_INTERVAL_MILLIS = 50;
     private static final int MAX_INTERVAL_MILLIS = 60_000;
     private static final int MAX_ASSIGNMENT_BYTES = 8 << 20;
-    private static final int MOST_REASONS = 20;
+    private static final int MAX_LOGGED_REASONS = 20;
 
     private final Time time;
     private final String coordinator;
     private final WorkerHello hello;
     private final Supplier<WorkerReport.Builder> reports;
     private final ControlEvents events;
-    private final ScheduledExecutorService thread;
-    private final ReconnectPolicy pace;
+    private final ScheduledExecutorService executor;
+    private final ReconnectPolicy reconnectPolicy;
     private final RandomGenerator random;
     private final ManagedChannel channel;
 
@@ -61,26 +61,27 @@ final class ControlLink {
     private @Nullable Future<?> retry;
     private int failures;
     private boolean closed;
-    private @Nullable String leaving;
+    private @Nullable String leaveReason;
 
-    /** Why it was not attached, since it was last. */
-    private final Set<String> reasons = new HashSet<>();
+    /** The disconnect reasons logged since the last successful attach. */
+    private final Set<String> loggedReasons = new HashSet<>();
 
     /**
-     * Prepares a link; {@link #start} sets it to work.
+     * Creates a link; {@link #start} connects it.
      *
-     * @param coordinator host:port
-     * @param reports the worker's state at this moment, without a sequence number
-     * @param transport how the coordinator is dialled
-     * @param thread one thread, on which {@code events} and {@code reports} are called too
+     * @param coordinator the address, {@code host:port}
+     * @param reports supplies the worker's current state, without a sequence number
+     * @param transport plaintext or TLS
+     * @param executor a single-threaded executor, which also calls {@code events} and {@code
+     *     reports}
      */
     ControlLink(
             String coordinator,
             WorkerHello hello,
             Supplier<WorkerReport.Builder> reports,
             ControlEvents events,
-            ScheduledExecutorService thread,
-            ReconnectPolicy pace,
+            ScheduledExecutorService executor,
+            ReconnectPolicy reconnectPolicy,
             RandomGenerator random,
             Transport transport,
             Time time) {
@@ -89,8 +90,8 @@ final class ControlLink {
         this.hello = hello;
         this.reports = reports;
         this.events = events;
-        this.thread = thread;
-        this.pace = pace;
+        this.executor = executor;
+        this.reconnectPolicy = reconnectPolicy;
         this.random = random;
         this.channel =
                 transport
@@ -106,62 +107,62 @@ final class ControlLink {
         attach();
     }
 
-    /** Reports at once, because something has changed. */
-    void changed() {
-        Attachment open = attachment;
-        if (open != null && open.welcomed) {
-            open.report();
+    /** Reports a state change immediately. */
+    void reportNow() {
+        Attachment current = attachment;
+        if (current != null && current.welcomed) {
+            current.report();
         }
     }
 
-    /** Tells how far peers are, if the coordinator is there to hear it. */
-    void measured(PeerLatencies latencies) {
-        Attachment open = attachment;
-        if (open != null && open.welcomed) {
-            open.send(WorkerMessage.newBuilder().setLatencies(latencies).build());
+    /** Sends peer latencies if the link is attached. */
+    void sendLatencies(PeerLatencies latencies) {
+        Attachment current = attachment;
+        if (current != null && current.welcomed) {
+            current.send(WorkerMessage.newBuilder().setLatencies(latencies).build());
         }
     }
 
-    /** Says that the worker is about to leave; it reports on. */
-    void leaving(String reason) {
-        leaving = reason;
-        Attachment open = attachment;
-        if (open != null && open.welcomed) {
-            open.sayLeaving(reason);
+    /** Announces that the worker is draining. Reports continue. */
+    void announceLeaving(String reason) {
+        leaveReason = reason;
+        Attachment current = attachment;
+        if (current != null && current.welcomed) {
+            current.sendLeaving(reason);
         }
     }
 
-    /** Says goodbye and comes back no more. */
+    /** Announces that the worker is leaving and closes the link permanently. */
     void leave(String reason) {
         closed = true;
         if (retry != null) {
             retry.cancel(false);
         }
-        Attachment open = attachment;
+        Attachment current = attachment;
         attachment = null;
-        if (open != null) {
-            open.leave(reason);
+        if (current != null) {
+            current.leave(reason);
         }
         channel.shutdown();
     }
 
-    /** Ends without a goodbye: the coordinator is reached through another link. */
-    void forget() {
+    /** Closes without an announcement, because another link reaches the same coordinator. */
+    void closeSilently() {
         closed = true;
         if (retry != null) {
             retry.cancel(false);
         }
-        Attachment open = attachment;
+        Attachment current = attachment;
         attachment = null;
-        if (open != null) {
-            open.cancelTimers();
-            open.finish();
+        if (current != null) {
+            current.cancelTimers();
+            current.closeStream();
         }
         channel.shutdown();
     }
 
-    /** Waits until what was said at {@link #leave} is on its way; ends the connection then. */
-    void awaitGone(long millis) throws InterruptedException {
+    /** Waits until the message from {@link #leave} is sent, then closes the connection. */
+    void awaitTermination(long millis) throws InterruptedException {
         if (!channel.awaitTermination(millis, TimeUnit.MILLISECONDS)) {
             channel.shutdownNow();
         }
@@ -171,25 +172,25 @@ final class ControlLink {
         if (closed) {
             return;
         }
-        channel.resetConnectBackoff(); // it has waited as long as it was to
+        channel.resetConnectBackoff(); // this class has already applied its own backoff
         Attachment fresh = new Attachment();
         attachment = fresh;
         fresh.open();
     }
 
-    private void lost(Attachment which, String why, DetachCause cause, Backoff wait) {
-        if (which != attachment || closed) {
+    private void onDetached(Attachment source, String reason, DetachCause cause, Backoff backoff) {
+        if (source != attachment || closed) {
             return;
         }
-        which.cancelTimers();
+        source.cancelTimers();
         attachment = null;
         failures++;
-        if (reasons.size() < MOST_REASONS && reasons.add(why)) {
-            LOG.info("{}: {}; trying again", coordinator, why);
+        if (loggedReasons.size() < MAX_LOGGED_REASONS && loggedReasons.add(reason)) {
+            LOG.info("{}: {}; trying again", coordinator, reason);
         }
-        events.detached(coordinator, why, cause);
-        long millis = wait.millis(failures, random);
-        retry = thread.schedule(this::attach, millis, TimeUnit.MILLISECONDS);
+        events.onDetached(coordinator, reason, cause);
+        long millis = backoff.millis(failures, random);
+        retry = executor.schedule(this::attach, millis, TimeUnit.MILLISECONDS);
     }
 
     /** One stream, from hello to its end. */
@@ -204,9 +205,9 @@ final class ControlLink {
             out = stream;
             send(WorkerMessage.newBuilder().setHello(hello).build());
             timer =
-                    thread.schedule(
+                    executor.schedule(
                             () -> abandon("it has not answered"),
-                            time.stretch(WELCOME_MILLIS),
+                            time.stretch(WELCOME_TIMEOUT_MILLIS),
                             TimeUnit.MILLISECONDS);
         }
 
@@ -223,14 +224,14 @@ final class ControlLink {
 
         @Override
         public void onNext(CoordinatorMessage message) {
-            thread.execute(() -> take(message));
+            executor.execute(() -> handle(message));
         }
 
         @Override
         public void onError(Throwable failure) {
-            String why = SpokenStatus.of(Status.fromThrowable(failure));
-            end(
-                    "the coordinator is not reached (" + why + ")",
+            String reason = SpokenStatus.of(Status.fromThrowable(failure));
+            onStreamEnded(
+                    "the coordinator is not reached (" + reason + ")",
                     TlsFailures.isCertificateRejection(failure)
                             ? DetachCause.CERTIFICATE_REJECTED
                             : DetachCause.CONNECTION_LOST);
@@ -238,76 +239,80 @@ final class ControlLink {
 
         @Override
         public void onCompleted() {
-            end("the coordinator ended the connection", DetachCause.CONNECTION_LOST);
+            onStreamEnded("the coordinator ended the connection", DetachCause.CONNECTION_LOST);
         }
 
-        private void end(String why, DetachCause cause) {
-            if (!thread.isShutdown()) {
-                thread.execute(() -> lost(this, why, cause, pace.lost()));
+        private void onStreamEnded(String reason, DetachCause cause) {
+            if (!executor.isShutdown()) {
+                executor.execute(() -> onDetached(this, reason, cause, reconnectPolicy.lost()));
             }
         }
 
-        private void take(CoordinatorMessage message) {
+        private void handle(CoordinatorMessage message) {
             if (this != attachment) {
                 return;
             }
             switch (message.getMessageCase()) {
-                case WELCOME -> welcome(message.getWelcome());
+                case WELCOME -> onWelcome(message.getWelcome());
                 case ASSIGNMENT -> {
                     if (welcomed) {
-                        events.assigned(coordinator, message.getAssignment());
+                        events.onAssignment(coordinator, message.getAssignment());
                     } else {
                         abandon("it sent an assignment before its welcome");
                     }
                 }
-                case REACHABILITY -> dialled(message.getReachability());
+                case REACHABILITY -> onReachability(message.getReachability());
                 case MEASURE -> {
                     if (welcomed) {
-                        events.measure(coordinator, message.getMeasure());
+                        events.onMeasurePeers(coordinator, message.getMeasure());
                     }
                 }
                 case COORDINATORS ->
-                        events.coordinators(
+                        events.onCoordinators(
                                 coordinator, message.getCoordinators().getGatewaysList());
-                case REFUSED -> refuse(Wire.fromWire(message.getRefused()));
+                case REFUSED -> onRejected(Wire.fromWire(message.getRefused()));
                 case REVOCATIONS -> {
                     if (welcomed) {
-                        events.revoked(coordinator, message.getRevocations());
+                        events.onRevocations(coordinator, message.getRevocations());
                     }
                 }
-                // A newer coordinator may say things that are not known here.
+                // A newer coordinator may send message types that are unknown here.
                 case MESSAGE_NOT_SET -> {}
             }
         }
 
-        private void welcome(Welcome welcome) {
+        private void onWelcome(Welcome welcome) {
             Optional<Problem> mismatch =
                     ProtocolVersions.check(welcome.getProtocol(), "coordinator " + coordinator);
             if (mismatch.isPresent()) {
-                refuse(mismatch.get());
+                onRejected(mismatch.get());
                 return;
             }
             cancelTimers();
             welcomed = true;
             failures = 0;
-            reasons.clear();
+            loggedReasons.clear();
             int interval =
                     Math.clamp(
                             welcome.getReportIntervalMillis(),
                             MIN_INTERVAL_MILLIS,
                             MAX_INTERVAL_MILLIS);
-            events.welcomed(coordinator, welcome);
-            if (leaving != null) {
-                sayLeaving(leaving);
+            events.onWelcome(coordinator, welcome);
+            if (leaveReason != null) {
+                sendLeaving(leaveReason);
             }
-            timer = thread.scheduleWithFixedDelay(this::report, 0, interval, TimeUnit.MILLISECONDS);
+            timer =
+                    executor.scheduleWithFixedDelay(
+                            this::report, 0, interval, TimeUnit.MILLISECONDS);
         }
 
-        private void dialled(Reachability found) {
-            String reason = found.getReason();
-            String shown = reason.substring(0, Math.min(reason.length(), Limits.MAX_ERROR_CHARS));
-            events.dialled(
-                    coordinator, found.getReachable() ? Optional.empty() : Optional.of(shown));
+        private void onReachability(Reachability reachability) {
+            String reason = reachability.getReason();
+            String truncated =
+                    reason.substring(0, Math.min(reason.length(), Limits.MAX_ERROR_CHARS));
+            events.onReachability(
+                    coordinator,
+                    reachability.getReachable() ? Optional.empty() : Optional.of(truncated));
         }
 
         private void report() {
@@ -317,32 +322,33 @@ final class ControlLink {
                             .build());
         }
 
-        private void refuse(Problem problem) {
-            String why = problem.message();
-            String sentence = why.substring(0, Math.min(why.length(), Limits.MAX_ERROR_CHARS));
-            finish();
-            lost(this, sentence, DetachCause.REFUSED, pace.after(problem.kind()));
+        private void onRejected(Problem problem) {
+            String message = problem.message();
+            String truncated =
+                    message.substring(0, Math.min(message.length(), Limits.MAX_ERROR_CHARS));
+            closeStream();
+            onDetached(this, truncated, DetachCause.REFUSED, reconnectPolicy.after(problem.kind()));
         }
 
-        private void abandon(String why) {
-            finish();
-            lost(this, why, DetachCause.CONNECTION_LOST, pace.lost());
+        private void abandon(String reason) {
+            closeStream();
+            onDetached(this, reason, DetachCause.CONNECTION_LOST, reconnectPolicy.lost());
         }
 
         void leave(String reason) {
             cancelTimers();
-            sayLeaving(reason);
-            finish();
+            sendLeaving(reason);
+            closeStream();
         }
 
-        void sayLeaving(String reason) {
+        void sendLeaving(String reason) {
             send(
                     WorkerMessage.newBuilder()
                             .setLeaving(WorkerLeaving.newBuilder().setReason(reason))
                             .build());
         }
 
-        private void finish() {
+        private void closeStream() {
             StreamObserver<WorkerMessage> stream = out;
             out = null;
             if (stream != null) {

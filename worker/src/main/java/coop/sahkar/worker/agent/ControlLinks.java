@@ -29,8 +29,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The links to every coordinator: those the donor named and those they name in turn. One that
- * nobody names any more is given up when it is gone. One thread owns them all.
+ * Holds a control link to every coordinator: those the donor configured and those they advertise. A
+ * link is dropped once it is detached and no coordinator advertises it. All links are confined to
+ * one thread.
  */
 final class ControlLinks implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ControlLinks.class);
@@ -44,12 +45,12 @@ final class ControlLinks implements AutoCloseable {
     private final ReconnectPolicy pace;
     private final RandomGenerator random;
     private final Transport transport;
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService executor;
     private final Map<String, ControlLink> links = new LinkedHashMap<>();
-    private final Map<String, String> byId = new LinkedHashMap<>();
+    private final Map<String, String> addressById = new LinkedHashMap<>();
     private final Map<String, String> aliases = new LinkedHashMap<>();
-    private final Set<String> donors = new LinkedHashSet<>();
-    private final Map<String, List<String>> named = new LinkedHashMap<>();
+    private final Set<String> seeds = new LinkedHashSet<>();
+    private final Map<String, List<String>> advertised = new LinkedHashMap<>();
     private final Set<String> attached = ConcurrentHashMap.newKeySet();
     private volatile List<String> known = List.of();
 
@@ -68,52 +69,52 @@ final class ControlLinks implements AutoCloseable {
         this.pace = pace;
         this.random = random;
         this.transport = transport;
-        this.thread = time.newScheduler("control");
+        this.executor = time.newScheduler("control");
     }
 
-    /** Attaches to these, and to those they name. */
+    /** Connects to these coordinators, and then to those they advertise. */
     void start(List<String> coordinators) {
-        thread.execute(() -> {
-            donors.addAll(coordinators);
+        executor.execute(() -> {
+            seeds.addAll(coordinators);
             coordinators.forEach(this::add);
         });
     }
 
-    /** Every coordinator known now, host:port, those that this worker is attached to first. */
+    /** Returns all known coordinators as host:port, attached ones first. */
     List<String> known() {
         return known;
     }
 
-    /** Whether any of them has let this worker in. */
-    boolean attached() {
+    /** True if at least one coordinator has accepted this worker. */
+    boolean isAttached() {
         return !attached.isEmpty();
     }
 
-    /** Reports to all of them at once. */
-    void changed() {
-        if (!thread.isShutdown()) {
-            thread.execute(() -> links.values().forEach(ControlLink::changed));
+    /** Sends a report to every coordinator immediately. */
+    void reportNow() {
+        if (!executor.isShutdown()) {
+            executor.execute(() -> links.values().forEach(ControlLink::reportNow));
         }
     }
 
-    /** Tells one coordinator how far peers are. */
-    void measured(String coordinator, PeerLatencies latencies) {
-        if (!thread.isShutdown()) {
-            thread.execute(() -> {
+    /** Sends measured peer latencies to one coordinator. */
+    void reportLatencies(String coordinator, PeerLatencies latencies) {
+        if (!executor.isShutdown()) {
+            executor.execute(() -> {
                 ControlLink link = links.get(coordinator);
                 if (link != null) {
-                    link.measured(latencies);
+                    link.sendLatencies(latencies);
                 }
             });
         }
     }
 
     private void add(String coordinator) {
-        boolean fits =
+        boolean acceptable =
                 !coordinator.isEmpty()
                         && coordinator.length() <= Limits.MAX_ENDPOINT
                         && links.size() < MAX_COORDINATORS;
-        if (!fits || links.containsKey(coordinator)) {
+        if (!acceptable || links.containsKey(coordinator)) {
             return;
         }
         ControlLink link =
@@ -122,48 +123,50 @@ final class ControlLinks implements AutoCloseable {
                         hello,
                         reports,
                         new LinkListener(),
-                        thread,
+                        executor,
                         pace,
                         random,
                         transport,
                         time);
         links.put(coordinator, link);
-        order();
+        updateKnown();
         link.start();
     }
 
-    private void order() {
-        List<String> order = new ArrayList<>(links.keySet());
-        order.removeAll(aliases.keySet());
-        order.sort(Comparator.comparing(coordinator -> !attached.contains(coordinator)));
-        known = List.copyOf(order);
+    private void updateKnown() {
+        List<String> ordered = new ArrayList<>(links.keySet());
+        ordered.removeAll(aliases.keySet());
+        ordered.sort(Comparator.comparing(coordinator -> !attached.contains(coordinator)));
+        known = List.copyOf(ordered);
     }
 
-    /** A coordinator names all of them; the ones that nobody names and that are gone are left. */
-    private void take(String coordinator, List<String> gateways) {
-        named.put(coordinator, gateways);
+    /** Applies a coordinator's member list; drops detached links that are no longer advertised. */
+    private void updateMembership(String coordinator, List<String> gateways) {
+        advertised.put(coordinator, gateways);
         gateways.forEach(this::add);
-        Set<String> wanted = new LinkedHashSet<>(donors);
+        Set<String> wanted = new LinkedHashSet<>(seeds);
         wanted.addAll(attached);
-        named.values().forEach(wanted::addAll);
-        for (String gone : List.copyOf(links.keySet())) {
-            ControlLink link = links.get(gone);
-            if (link != null && !wanted.contains(gone)) {
-                LOG.info("{} is no coordinator any more", gone);
-                link.forget();
-                links.remove(gone);
-                byId.values().remove(gone);
-                aliases.remove(gone);
+        advertised.values().forEach(wanted::addAll);
+        for (String address : List.copyOf(links.keySet())) {
+            ControlLink link = links.get(address);
+            if (link != null && !wanted.contains(address)) {
+                LOG.info("{} is no coordinator any more", address);
+                link.closeSilently();
+                links.remove(address);
+                addressById.values().remove(address);
+                aliases.remove(address);
             }
         }
-        order();
-        events.coordinators(coordinator, List.copyOf(links.keySet()));
+        updateKnown();
+        events.onCoordinators(coordinator, List.copyOf(links.keySet()));
     }
 
-    /** A coordinator that is gone may come back where it was before: that is dialled again, too. */
-    private void redialOthersOf(String lost) {
+    /**
+     * Reconnects to the other addresses of a lost coordinator, since it may return at one of them.
+     */
+    private void reconnectAliasesOf(String lost) {
         for (Map.Entry<String, String> alias : List.copyOf(aliases.entrySet())) {
-            if (lost.equals(byId.get(alias.getValue()))) {
+            if (lost.equals(addressById.get(alias.getValue()))) {
                 aliases.remove(alias.getKey());
                 links.remove(alias.getKey());
                 add(alias.getKey());
@@ -173,84 +176,86 @@ final class ControlLinks implements AutoCloseable {
 
     private final class LinkListener implements ControlEvents {
         @Override
-        public void welcomed(String coordinator, Welcome welcome) {
-            events.known(coordinator, welcome.getRelayToken());
-            String before = byId.put(welcome.getCoordinatorId(), coordinator);
-            ControlLink older = before == null ? null : links.get(before);
-            if (older != null && !before.equals(coordinator)) {
-                // The same coordinator under another address: two streams would fight for one id,
-                // and it keeps to the newer.
-                LOG.debug("{} is {} under another name", before, coordinator);
-                older.forget();
-                attached.remove(before);
-                aliases.put(before, welcome.getCoordinatorId());
+        public void onWelcome(String coordinator, Welcome welcome) {
+            events.onRelayToken(coordinator, welcome.getRelayToken());
+            String previous = addressById.put(welcome.getCoordinatorId(), coordinator);
+            ControlLink older = previous == null ? null : links.get(previous);
+            if (older != null && !previous.equals(coordinator)) {
+                // Same coordinator at another address. Two streams would compete for one worker id,
+                // and the coordinator keeps the newer one.
+                LOG.debug("{} is {} under another name", previous, coordinator);
+                older.closeSilently();
+                attached.remove(previous);
+                aliases.put(previous, welcome.getCoordinatorId());
             }
             aliases.remove(coordinator);
             attached.add(coordinator);
-            events.welcomed(coordinator, welcome);
-            take(coordinator, welcome.getCoordinatorsList());
+            events.onWelcome(coordinator, welcome);
+            updateMembership(coordinator, welcome.getCoordinatorsList());
         }
 
         @Override
-        public void coordinators(String coordinator, List<String> gateways) {
-            take(coordinator, gateways);
+        public void onCoordinators(String coordinator, List<String> gateways) {
+            updateMembership(coordinator, gateways);
         }
 
         @Override
-        public void known(String coordinator, ByteString relayToken) {
-            events.known(coordinator, relayToken);
+        public void onRelayToken(String coordinator, ByteString relayToken) {
+            events.onRelayToken(coordinator, relayToken);
         }
 
         @Override
-        public void dialled(String coordinator, Optional<String> fault) {
-            events.dialled(coordinator, fault);
+        public void onReachability(String coordinator, Optional<String> failure) {
+            events.onReachability(coordinator, failure);
         }
 
         @Override
-        public void assigned(String coordinator, Assignment assignment) {
-            events.assigned(coordinator, assignment);
+        public void onAssignment(String coordinator, Assignment assignment) {
+            events.onAssignment(coordinator, assignment);
         }
 
         @Override
-        public void measure(String coordinator, MeasurePeers measure) {
-            events.measure(coordinator, measure);
+        public void onMeasurePeers(String coordinator, MeasurePeers measure) {
+            events.onMeasurePeers(coordinator, measure);
         }
 
         @Override
-        public void revoked(String coordinator, Revocations revocations) {
-            events.revoked(coordinator, revocations);
+        public void onRevocations(String coordinator, Revocations revocations) {
+            events.onRevocations(coordinator, revocations);
         }
 
         @Override
-        public void detached(String coordinator, String why, DetachCause cause) {
+        public void onDetached(String coordinator, String reason, DetachCause cause) {
             attached.remove(coordinator);
-            named.remove(coordinator);
-            redialOthersOf(coordinator);
-            order();
-            events.detached(coordinator, why, cause);
+            advertised.remove(coordinator);
+            reconnectAliasesOf(coordinator);
+            updateKnown();
+            events.onDetached(coordinator, reason, cause);
         }
     }
 
-    /** Tells all of them that the worker is about to leave: nothing new is to come. */
-    void leaving(String reason) {
-        if (!thread.isShutdown()) {
-            thread.execute(() -> links.values().forEach(link -> link.leaving(reason)));
+    /** Tells all coordinators that the worker is about to leave and should get no new work. */
+    void announceLeaving(String reason) {
+        if (!executor.isShutdown()) {
+            executor.execute(() -> links.values().forEach(link -> link.announceLeaving(reason)));
         }
     }
 
-    /** Tells all of them that the worker leaves, and waits a moment until they know. */
+    /**
+     * Tells all coordinators that the worker is leaving, and waits briefly for the links to close.
+     */
     void leave(String reason) {
         try {
-            List<ControlLink> gone =
+            List<ControlLink> closing =
                     CompletableFuture.supplyAsync(
                                     () -> {
                                         links.values().forEach(link -> link.leave(reason));
                                         return new ArrayList<>(links.values());
                                     },
-                                    thread)
+                                    executor)
                             .join();
-            for (ControlLink link : gone) {
-                link.awaitGone(time.stretch(GOODBYE_MILLIS));
+            for (ControlLink link : closing) {
+                link.awaitTermination(time.stretch(GOODBYE_MILLIS));
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -259,12 +264,12 @@ final class ControlLinks implements AutoCloseable {
 
     @Override
     public void close() {
-        if (!thread.isShutdown()) {
-            thread.execute(() -> links.values().forEach(ControlLink::forget));
+        if (!executor.isShutdown()) {
+            executor.execute(() -> links.values().forEach(ControlLink::closeSilently));
         }
-        thread.shutdown();
+        executor.shutdown();
         try {
-            if (!thread.awaitTermination(GOODBYE_MILLIS, TimeUnit.MILLISECONDS)) {
+            if (!executor.awaitTermination(GOODBYE_MILLIS, TimeUnit.MILLISECONDS)) {
                 LOG.debug("the control thread is still busy");
             }
         } catch (InterruptedException e) {

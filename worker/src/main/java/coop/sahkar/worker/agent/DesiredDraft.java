@@ -3,17 +3,17 @@ package coop.sahkar.worker.agent;
 import java.util.List;
 
 /**
- * A draft model that the pool wants beside a head.
+ * A draft model assigned to a head.
  *
  * @param modelId name@digest
- * @param sources where bytes can be had
+ * @param sources addresses to download it from
  */
 public record DesiredDraft(String modelId, List<String> sources) {
     public DesiredDraft {
         sources = List.copyOf(sources);
     }
 
-    /** What people call it. */
+    /** Returns the model name without the digest. */
     String name() {
         return modelId.substring(0, modelId.indexOf('@'));
     }

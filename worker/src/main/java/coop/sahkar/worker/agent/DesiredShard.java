@@ -5,12 +5,12 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A shard that the pool wants here.
+ * A shard assigned to this worker.
  *
- * @param key model and blocks
- * @param kvCells positions its KV cache should hold
- * @param sources where bytes can be had
- * @param draft the draft model that a head should have; null for none
+ * @param key model and span
+ * @param kvCells KV cache size, in tokens
+ * @param sources addresses to download it from
+ * @param draft the draft model for a head; null for none
  */
 public record DesiredShard(
         ShardKey key, int kvCells, List<String> sources, @Nullable DesiredDraft draft) {
@@ -18,7 +18,7 @@ public record DesiredShard(
         sources = List.copyOf(sources);
     }
 
-    /** One without a draft model. */
+    /** Creates an assignment without a draft model. */
     public DesiredShard(ShardKey key, int kvCells, List<String> sources) {
         this(key, kvCells, sources, null);
     }

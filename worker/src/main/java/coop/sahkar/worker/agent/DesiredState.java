@@ -3,21 +3,21 @@ package coop.sahkar.worker.agent;
 import java.util.List;
 
 /**
- * Everything the pool wants here.
+ * The shards that the pool assigns to this worker.
  *
- * @param generation of the placement that says so
- * @param shards all of them
+ * @param generation the placement generation of this assignment
+ * @param shards all assigned shards
  */
 public record DesiredState(long generation, List<DesiredShard> shards) {
-    /** What a worker that nobody has spoken to yet should hold. */
-    public static final DesiredState NOTHING = new DesiredState(0, List.of());
+    /** The state before the first assignment. */
+    public static final DesiredState EMPTY = new DesiredState(0, List.of());
 
     public DesiredState {
         shards = List.copyOf(shards);
     }
 
-    /** Which of two assignments holds: the newer, and of one generation the one that came last. */
-    public DesiredState or(DesiredState next) {
+    /** Returns the assignment with the higher generation; {@code next} wins a tie. */
+    public DesiredState newest(DesiredState next) {
         return next.generation < generation ? this : next;
     }
 }

@@ -22,63 +22,64 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the draft models that the pool wants beside heads, where the memory lent has room for them
- * besides shards: those always go first. Without its draft model a head works as well, only slower.
- * All of it is called by the shard host's thread.
+ * Runs the draft models that the pool assigns to heads on this worker, in the lent memory that
+ * shards leave free; shards always take priority. A head without its draft model still works, only
+ * slower. Confined to the shard host's thread.
  */
 final class DraftHost {
     private static final Logger LOG = LoggerFactory.getLogger(DraftHost.class);
 
-    /** After a failure it is tried again in so long. */
     private static final long RETRY_MILLIS = 60_000;
 
-    /** One token in so many may be another one: families differ in a few special ones. */
-    private static final int OTHER_ONE_IN = 100;
+    /** One token in this many may differ: models of a family differ in a few special tokens. */
+    private static final int TOKENS_PER_ALLOWED_MISMATCH = 100;
 
-    /** With fewer positions it is of no use: texts are longer. */
-    private static final int LEAST_CELLS = 1024;
+    /** A smaller KV cache is useless, because typical texts are longer. */
+    private static final int MIN_KV_CELLS = 1024;
 
     private static final long MEGABYTE = 1_000_000;
 
     private final HostOptions options;
     private final ShardFetcher fetcher;
     private final StageLoader loader;
-    private final Executor host;
+    private final Executor hostExecutor;
     private final Time time;
     private final Map<ShardKey, HostedDraft> drafts = new TreeMap<>();
 
     /**
-     * @param host runs something on the host's thread, and has it look around after that
+     * Creates a host with no draft models.
+     *
+     * @param hostExecutor runs a task on the shard host's thread and reconciles afterwards
      */
     DraftHost(
             HostOptions options,
             ShardFetcher fetcher,
             StageLoader loader,
-            Executor host,
+            Executor hostExecutor,
             Time time) {
         this.options = options;
         this.fetcher = fetcher;
         this.loader = loader;
-        this.host = host;
+        this.hostExecutor = hostExecutor;
         this.time = time;
     }
 
-    /** Begins and ends what is to be now. */
-    void look(DesiredState desired, Collection<HostedShard> hosted) {
+    /** Fetches, loads and unloads draft models to match the desired state. */
+    void reconcile(DesiredState desired, Collection<HostedShard> hosted) {
         long shardBytes = shardBytes(hosted);
         for (HostedDraft draft : List.copyOf(drafts.values())) {
-            if (!wanted(draft, desired, hosted)) {
-                end(draft, "");
-            } else if (draft.model != null && room(shardBytes) < 0) {
-                end(draft, tooLittle(draft));
+            if (!isWanted(draft, desired, hosted)) {
+                unload(draft, "");
+            } else if (draft.model != null && freeBytes(shardBytes) < 0) {
+                unload(draft, outOfMemoryMessage(draft));
             }
         }
-        for (DesiredShard wish : desired.shards()) {
-            DesiredDraft draft = wish.draft();
-            if (draft != null && !drafts.containsKey(wish.key())) {
+        for (DesiredShard spec : desired.shards()) {
+            DesiredDraft draft = spec.draft();
+            if (draft != null && !drafts.containsKey(spec.key())) {
                 hosted.stream()
                         .filter(shard ->
-                                shard.key().equals(wish.key()) && shard.phase == ShardPhase.SERVING)
+                                shard.key().equals(spec.key()) && shard.phase == ShardPhase.SERVING)
                         .findFirst()
                         .ifPresent(shard -> fetch(new HostedDraft(draft, shard)));
             }
@@ -86,25 +87,25 @@ final class DraftHost {
         for (HostedDraft draft : drafts.values()) {
             ShardFetcher.FetchedDraft file = draft.fetched;
             if (file != null && draft.model == null && !draft.failed) {
-                if (fits(draft, room(shardBytes))) {
+                if (shrinkToFit(draft, freeBytes(shardBytes))) {
                     load(draft, file);
                 } else {
-                    draft.shard.draftProblem = tooLittle(draft);
+                    draft.shard.draftProblem = outOfMemoryMessage(draft);
                 }
             }
         }
     }
 
     /**
-     * Gives it as many positions as there is room for, up to those of the head: what it has none
-     * for goes on without guesses.
+     * Halves the draft model's KV cache, starting at the head's size, until it fits; false if it
+     * cannot. Generations that exceed the cache continue without draft tokens.
      */
-    private static boolean fits(HostedDraft draft, long roomBytes) {
-        draft.kvCells = draft.shard.wish.kvCells();
-        while (draft.neededBytes() > roomBytes && draft.kvCells / 2 >= LEAST_CELLS) {
+    private static boolean shrinkToFit(HostedDraft draft, long freeBytes) {
+        draft.kvCells = draft.shard.spec.kvCells();
+        while (draft.neededBytes() > freeBytes && draft.kvCells / 2 >= MIN_KV_CELLS) {
             draft.kvCells /= 2;
         }
-        return draft.neededBytes() <= roomBytes;
+        return draft.neededBytes() <= freeBytes;
     }
 
     private static long shardBytes(Collection<HostedShard> hosted) {
@@ -114,40 +115,40 @@ final class DraftHost {
                 .sum();
     }
 
-    /** Lent memory that neither shards nor draft models take. */
+    /** Returns the lent memory that neither shards nor draft models use. */
     long spareBytes(Collection<HostedShard> hosted) {
-        return room(shardBytes(hosted));
+        return freeBytes(shardBytes(hosted));
     }
 
-    /** Whether it is time to look again though nothing has changed. */
-    boolean due() {
+    /** True if a failed draft model should be retried now. */
+    boolean isRetryDue() {
         long now = time.monotonicMillis();
         return drafts.values().stream()
                 .anyMatch(draft -> draft.failed && now >= draft.retryAtMillis);
     }
 
-    private boolean wanted(
+    private boolean isWanted(
             HostedDraft draft, DesiredState desired, Collection<HostedShard> hosted) {
-        boolean again = draft.failed && time.monotonicMillis() >= draft.retryAtMillis;
-        return !again
+        boolean retryDue = draft.failed && time.monotonicMillis() >= draft.retryAtMillis;
+        return !retryDue
                 && hosted.contains(draft.shard)
                 && draft.shard.phase == ShardPhase.SERVING
                 && desired.shards().stream()
-                        .filter(wish -> wish.key().equals(draft.shard.key()))
+                        .filter(spec -> spec.key().equals(draft.shard.key()))
                         .map(DesiredShard::draft)
-                        .anyMatch(wish ->
-                                wish != null && wish.modelId().equals(draft.wish.modelId()));
+                        .anyMatch(spec ->
+                                spec != null && spec.modelId().equals(draft.spec.modelId()));
     }
 
-    private long room(long shardBytes) {
+    private long freeBytes(long shardBytes) {
         long draftBytes = drafts.values().stream().mapToLong(HostedDraft::memoryBytes).sum();
         return options.lentBytes() - shardBytes - draftBytes;
     }
 
-    private String tooLittle(HostedDraft draft) {
+    private String outOfMemoryMessage(HostedDraft draft) {
         return "%s needs %d MB of memory beside the shards here; lend more than %d MB"
                 .formatted(
-                        draft.wish.name(),
+                        draft.spec.name(),
                         Math.ceilDiv(draft.neededBytes(), MEGABYTE),
                         options.lentBytes() / MEGABYTE);
     }
@@ -159,113 +160,122 @@ final class DraftHost {
                 .start(() -> {
                     try {
                         ShardFetcher.FetchedDraft file =
-                                fetcher.whole(draft.wish, draft.cancellation);
-                        host.execute(() -> {
+                                fetcher.fetchDraft(draft.spec, draft.cancellation);
+                        hostExecutor.execute(() -> {
                             draft.fetched = file;
-                            if (!current(draft)) {
+                            if (!isCurrent(draft)) {
                                 file.stored().close();
                             }
                         });
                     } catch (StoreException e) {
-                        failedLater(draft, String.valueOf(e.getMessage()));
+                        postFailure(draft, String.valueOf(e.getMessage()));
                     } catch (CancellationException | InterruptedException e) {
-                        LOG.debug("fetching {} was given up", draft.wish.modelId());
+                        LOG.debug("fetching {} was given up", draft.spec.modelId());
                     } catch (RuntimeException e) {
-                        LOG.error("a fault of ours in fetching {}", draft.wish.modelId(), e);
-                        failedLater(draft, "fetching met a fault of ours: " + e);
+                        LOG.error("a fault of ours in fetching {}", draft.spec.modelId(), e);
+                        postFailure(draft, "fetching met a fault of ours: " + e);
                     }
                 });
     }
 
-    private boolean current(HostedDraft draft) {
+    private boolean isCurrent(HostedDraft draft) {
         return drafts.get(draft.shard.key()) == draft;
     }
 
-    private void failedLater(HostedDraft draft, String why) {
-        host.execute(() -> fail(draft, why));
+    private void postFailure(HostedDraft draft, String reason) {
+        hostExecutor.execute(() -> fail(draft, reason));
     }
 
-    private void fail(HostedDraft draft, String why) {
-        if (current(draft)) {
+    private void fail(HostedDraft draft, String reason) {
+        if (isCurrent(draft)) {
             draft.failed = true;
             draft.retryAtMillis = time.monotonicMillis() + RETRY_MILLIS;
             draft.shard.draft.set(null);
-            draft.shard.draftProblem = "%s: %s".formatted(draft.wish.name(), why);
-            LOG.warn("no drafts for {}: {}", draft.shard.key().described(), why);
+            draft.shard.draftProblem = "%s: %s".formatted(draft.spec.name(), reason);
+            LOG.warn("no drafts for {}: {}", draft.shard.key().description(), reason);
         }
     }
 
     private void load(HostedDraft draft, ShardFetcher.FetchedDraft file) {
-        StageLoader.Loaded head = draft.shard.loaded.get();
-        Vocabulary tokens = head == null ? null : head.stage().vocabulary();
-        if (tokens == null) {
+        StageLoader.Loaded head = draft.shard.weights.get();
+        Vocabulary targetVocabulary = head == null ? null : head.stage().vocabulary();
+        if (targetVocabulary == null) {
             throw new IllegalStateException("a draft model beside what is no head");
         }
-        StageOptions room = options.draft(draft.kvCells);
+        StageOptions stageOptions = options.draftOptions(draft.kvCells);
         DraftModel model =
                 new DraftModel(
-                        draft.wish.modelId(),
-                        () -> open(draft, file, tokens, room),
-                        tokens.size(),
+                        draft.spec.modelId(),
+                        () -> open(draft, file, targetVocabulary, stageOptions),
+                        targetVocabulary.size(),
                         time);
         draft.model = model;
         model.launch();
         var _ =
                 model.ready()
-                        .whenComplete(
-                                (_, fault) -> host.execute(() -> loaded(draft, model, fault)));
-        var _ = model.lost().thenAccept(fault -> failedLater(draft, "a fault of ours: " + fault));
+                        .whenComplete((_, error) ->
+                                hostExecutor.execute(() -> onLoaded(draft, model, error)));
+        var _ =
+                model.failure()
+                        .thenAccept(error -> postFailure(draft, "a fault of ours: " + error));
     }
 
-    private void loaded(HostedDraft draft, DraftModel model, @Nullable Throwable fault) {
-        if (fault != null) {
-            fail(draft, String.valueOf(fault.getMessage()));
-        } else if (current(draft)) {
+    private void onLoaded(HostedDraft draft, DraftModel model, @Nullable Throwable error) {
+        if (error != null) {
+            fail(draft, String.valueOf(error.getMessage()));
+        } else if (isCurrent(draft)) {
             draft.shard.draft.set(model);
             draft.shard.draftProblem = "";
-            LOG.info("{} drafts for {}", draft.wish.name(), draft.shard.key().described());
+            LOG.info("{} drafts for {}", draft.spec.name(), draft.shard.key().description());
         }
     }
 
-    /** On the draft model's thread. */
+    /** Runs on the draft model's thread. */
     private LoadedStage open(
-            HostedDraft draft, ShardFetcher.FetchedDraft file, Vocabulary tokens, StageOptions room)
+            HostedDraft draft,
+            ShardFetcher.FetchedDraft file,
+            Vocabulary targetVocabulary,
+            StageOptions stageOptions)
             throws StageException {
-        Span all = file.blocks();
-        StageLoader.Loaded loaded = loader.load(file.stored().path(), all, all.length(), room);
-        draft.loaded.are(loaded);
-        Vocabulary own = loaded.stage().vocabulary();
-        String other = own == null ? "it has no tokens" : difference(tokens, own);
-        if (!other.isEmpty()) {
+        Span all = file.span();
+        StageLoader.Loaded loaded =
+                loader.load(file.stored().path(), all, all.length(), stageOptions);
+        draft.weights.set(loaded);
+        Vocabulary draftVocabulary = loaded.stage().vocabulary();
+        String mismatch =
+                draftVocabulary == null
+                        ? "it has no tokens"
+                        : describeMismatch(targetVocabulary, draftVocabulary);
+        if (!mismatch.isEmpty()) {
             loaded.stage().stage().close();
-            throw new StageException("it cannot guess for this model: " + other);
+            throw new StageException("it cannot guess for this model: " + mismatch);
         }
         return loaded.stage();
     }
 
-    /** Says that two models mean other things by their tokens; empty if they do not. */
-    private static String difference(Vocabulary large, Vocabulary small) {
-        int common = Math.min(large.size(), small.size());
-        List<Integer> others = new ArrayList<>();
+    /** Describes how two vocabularies differ; empty if they are compatible. */
+    private static String describeMismatch(Vocabulary target, Vocabulary draft) {
+        int common = Math.min(target.size(), draft.size());
+        List<Integer> mismatches = new ArrayList<>();
         for (int token = 0; token < common; token++) {
-            if (!Arrays.equals(large.piece(token), small.piece(token))) {
-                others.add(token);
+            if (!Arrays.equals(target.piece(token), draft.piece(token))) {
+                mismatches.add(token);
             }
         }
-        return others.size() > common / OTHER_ONE_IN
+        return mismatches.size() > common / TOKENS_PER_ALLOWED_MISMATCH
                 ? "%d of %d tokens stand for other text, token %d first"
-                        .formatted(others.size(), common, others.getFirst())
+                        .formatted(mismatches.size(), common, mismatches.getFirst())
                 : "";
     }
 
-    private void end(HostedDraft draft, String why) {
+    private void unload(HostedDraft draft, String reason) {
         drafts.remove(draft.shard.key());
         draft.shard.draft.set(null);
-        draft.shard.draftProblem = why;
+        draft.shard.draftProblem = reason;
         Thread.ofVirtual().name("release").start(draft::release);
     }
 
-    /** Ends all of them, and waits for that. */
+    /** Unloads all draft models and waits for that to finish. */
     void close() {
         List<HostedDraft> all = List.copyOf(drafts.values());
         drafts.clear();

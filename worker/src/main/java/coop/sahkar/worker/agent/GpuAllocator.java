@@ -18,218 +18,223 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides what of a shard graphics cards compute, lends the pool their memory, and says so to the
- * donor.
+ * Decides how many layers of a shard to offload to GPUs, lends GPU memory to the pool, and reports
+ * these decisions to the donor.
  *
- * <p>A driver can take the whole process with it. Where that can be seen coming, {@link
- * GpuCrashRestart} helps. For the rest, while one is tried for the first time, a file in the data
- * directory says so: whoever finds it at the next start leaves the cards alone.
+ * <p>A GPU driver can crash the whole process. {@link GpuCrashRestart} handles the crashes that can
+ * be intercepted. For the rest, a marker file exists in the data directory while a GPU is first
+ * used; if it is still there at the next start, GPUs are not used.
  */
 final class GpuAllocator {
     private static final Logger LOG = LoggerFactory.getLogger(GpuAllocator.class);
     private static final double MEGABYTE = 1e6;
 
-    /** Where Linux shows that there is a card; drivers take 60 MB even to find none. */
-    private static final List<Path> SIGNS =
+    /**
+     * Device nodes that indicate a GPU on Linux. Loading drivers costs 60 MB even if none is found.
+     */
+    private static final List<Path> DEVICE_PATHS =
             Stream.of("/dev/dri", "/dev/nvidiactl", "/dev/kfd", "/dev/dxg").map(Path::of).toList();
 
     /**
-     * What is lent of the memory that is free: less than is filled, since layers go to a card whole
-     * or not at all.
+     * Fraction of free GPU memory to lend. Below the fill limit, because only whole layers are
+     * offloaded.
      */
-    private static final double SHARE_TO_LEND = 0.8;
-
-    /** A file's tensors are a little more than what its plan says: one part in so many. */
-    private static final int ROUNDING = 50;
-
-    private final LlamaLibrary library;
-    private final GpuOffload use;
-    private final long machineBytes;
-    private final Path trial;
-    private final Consumer<String> donor;
-    private final boolean usable;
-    private final long lentBytes;
-    private final AtomicLong takenOfMachine = new AtomicLong();
+    private static final double LEND_FRACTION = 0.8;
 
     /**
-     * Looks for cards, unless none is to be used.
-     *
-     * @param donor hears in sentences what cards do
+     * A shard's tensors may slightly exceed the planned size; one part in this many is tolerated.
      */
-    GpuAllocator(LlamaLibrary library, WorkerOptions options, Consumer<String> donor)
+    private static final int TOLERANCE_DIVISOR = 50;
+
+    private final LlamaLibrary library;
+    private final GpuOffload gpuUse;
+    private final long hostBytes;
+    private final Path crashMarker;
+    private final Consumer<String> notices;
+    private final boolean usable;
+    private final long lentBytes;
+    private final AtomicLong reservedHostBytes = new AtomicLong();
+
+    /**
+     * Detects GPUs, unless they are disabled.
+     *
+     * @param notices receives messages for the donor about GPU use
+     */
+    GpuAllocator(LlamaLibrary library, WorkerOptions options, Consumer<String> notices)
             throws StageException {
         this.library = library;
-        this.use = options.gpu();
-        this.machineBytes = options.memoryBytes();
-        this.donor = donor;
-        trial = options.data().resolve("card-on-trial");
-        usable = use.mostLayers() > 0 && find(options.ownProcess());
-        lentBytes = usable && !use.asked() && !oneMemory() ? lend() : 0;
+        this.gpuUse = options.gpu();
+        this.hostBytes = options.memoryBytes();
+        this.notices = notices;
+        crashMarker = options.data().resolve("card-on-trial");
+        usable = gpuUse.maxLayers() > 0 && detect(options.dedicatedProcess());
+        lentBytes = usable && !gpuUse.explicit() && !hasUnifiedMemory() ? computeLentBytes() : 0;
     }
 
-    private boolean find(boolean ownProcess) throws StageException {
-        if (GpuCrashRestart.happened()) {
-            donor.accept(
+    private boolean detect(boolean ownProcess) throws StageException {
+        if (GpuCrashRestart.wasRestarted()) {
+            notices.accept(
                     "No graphics card is used: its driver has just failed. Start the worker again to"
                             + " try it again");
             return false;
         }
-        if (!use.asked() && Files.exists(trial)) {
-            donor.accept(
+        if (!gpuUse.explicit() && Files.exists(crashMarker)) {
+            notices.accept(
                     "No graphics card is used: with one, this worker came to a sudden end. Remove "
-                            + trial
+                            + crashMarker
                             + " to try again");
             return false;
         }
-        if (!use.asked() && !signs()) {
+        if (!gpuUse.explicit() && !mayHaveGpu()) {
             return false;
         }
         if (ownProcess) {
-            library.restartIfDriversFail();
+            library.restartOnGpuCrash();
         }
-        begin();
-        List<Gpu> cards = library.cards();
-        end();
-        library.backendFailures().forEach(failure -> donor.accept("The GPU backend " + failure));
-        if (cards.isEmpty() && use.asked()) {
-            donor.accept(
+        writeCrashMarker();
+        List<Gpu> gpus = library.gpus();
+        deleteCrashMarker();
+        library.backendFailures().forEach(failure -> notices.accept("The GPU backend " + failure));
+        if (gpus.isEmpty() && gpuUse.explicit()) {
+            notices.accept(
                     "llama.cpp "
                             + library.release()
                             + " finds no graphics card here; the processor computes");
         }
-        if (!cards.isEmpty() && !use.asked() && own(cards).isEmpty()) {
-            donor.accept(
-                    names(cards)
+        if (!gpus.isEmpty() && !gpuUse.explicit() && dedicated(gpus).isEmpty()) {
+            notices.accept(
+                    names(gpus)
                             + " shares the processor's memory, and is left alone; --gpu 999 has it"
                             + " compute");
             return false;
         }
-        return !cards.isEmpty();
+        return !gpus.isEmpty();
     }
 
-    private long lend() throws StageException {
-        List<Gpu> own = own(library.cards());
-        long bytes = (long) (SHARE_TO_LEND * freeBytes(own));
-        donor.accept("%s: lends %.0f MB of its memory".formatted(names(own), bytes / MEGABYTE));
+    private long computeLentBytes() throws StageException {
+        List<Gpu> dedicated = dedicated(library.gpus());
+        long bytes = (long) (LEND_FRACTION * freeBytes(dedicated));
+        notices.accept(
+                "%s: lends %.0f MB of its memory".formatted(names(dedicated), bytes / MEGABYTE));
         return bytes;
     }
 
-    /** Whether the system shows signs of one. */
-    static boolean signs() {
+    /** False if the system clearly has no GPU. */
+    static boolean mayHaveGpu() {
         return !System.getProperty("os.name").startsWith("Linux")
                 || System.getenv("GGML_VK_VISIBLE_DEVICES") != null
-                || SIGNS.stream().anyMatch(Files::exists);
+                || DEVICE_PATHS.stream().anyMatch(Files::exists);
     }
 
-    /** Apple's chips compute in the machine's own memory, whichever part of them does. */
-    private static boolean oneMemory() {
+    /** True on Apple silicon, where the CPU and the GPU share one memory. */
+    private static boolean hasUnifiedMemory() {
         return System.getProperty("os.name").startsWith("Mac")
                 && System.getProperty("os.arch").equals("aarch64");
     }
 
-    private static List<Gpu> own(List<Gpu> cards) {
-        return cards.stream().filter(card -> !card.shared()).toList();
+    private static List<Gpu> dedicated(List<Gpu> gpus) {
+        return gpus.stream().filter(gpu -> !gpu.shared()).toList();
     }
 
-    private static long freeBytes(List<Gpu> cards) {
-        return cards.stream().mapToLong(Gpu::freeBytes).sum();
+    private static long freeBytes(List<Gpu> gpus) {
+        return gpus.stream().mapToLong(Gpu::freeBytes).sum();
     }
 
-    private static String names(List<Gpu> cards) {
-        return cards.stream().map(Gpu::description).collect(Collectors.joining(" and "));
+    private static String names(List<Gpu> gpus) {
+        return gpus.stream().map(Gpu::description).collect(Collectors.joining(" and "));
     }
 
-    /** Whether any card may compute. */
-    boolean usable() {
-        return usable && !library.cardHasFailed();
+    /** True if a GPU may be used. */
+    boolean isUsable() {
+        return usable && !library.hasGpuFailed();
     }
 
-    /** Memory that they lend beside the machine's own. */
+    /** Returns the GPU memory lent in addition to host memory. */
     long lentBytes() {
-        return usable() ? lentBytes : 0;
+        return isUsable() ? lentBytes : 0;
     }
 
     /**
-     * Where a shard goes.
+     * Where a shard's layers are placed.
      *
-     * @param layers how many of its layers cards compute, in llama.cpp's count
-     * @param machineBytes what it takes of the machine's memory, where that is reckoned
+     * @param layers number of GPU layers, as llama.cpp counts them
+     * @param hostBytes host memory reserved; 0 if it is not accounted for
      */
-    record Allocation(int layers, long machineBytes) {}
+    record Allocation(int layers, long hostBytes) {}
 
     /**
-     * Finds room for a shard, which is its own until it is {@link #left}.
+     * Reserves memory for a shard until {@link #release} is called.
      *
-     * @throws StageException if the machine has too little for what cards leave to it
+     * @throws StageException if host memory is too small for the layers that do not fit on GPUs
      */
-    Allocation place(Path shard, Span span, int blockCount, StageOptions options)
+    Allocation allocate(Path shard, Span span, int blockCount, StageOptions options)
             throws StageException {
-        List<Gpu> cards = usable() ? library.cards() : List.of();
-        if (use.asked() && !cards.isEmpty()) {
-            donor.accept(
+        List<Gpu> gpus = isUsable() ? library.gpus() : List.of();
+        if (gpuUse.explicit() && !gpus.isEmpty()) {
+            notices.accept(
                     "%s: is given %d layers of the blocks %s, as asked"
-                            .formatted(names(cards), use.mostLayers(), span));
-            return new Allocation(use.mostLayers(), 0);
+                            .formatted(names(gpus), gpuUse.maxLayers(), span));
+            return new Allocation(gpuUse.maxLayers(), 0);
         }
         if (!usable) {
             return new Allocation(0, 0);
         }
         try {
-            GpuMemoryEstimate room =
+            GpuMemoryEstimate estimate =
                     GpuMemoryEstimate.of(shard, span, span.isTail(blockCount), options.kvCells());
-            long free = freeBytes(own(cards));
-            int layers = room.layers(free);
-            if (!cards.isEmpty()) {
-                donor.accept(
+            long free = freeBytes(dedicated(gpus));
+            int layers = estimate.layersThatFit(free);
+            if (!gpus.isEmpty()) {
+                notices.accept(
                         "%s: has %.0f MB free, and is given %d layers of the blocks %s"
-                                .formatted(names(own(cards)), free / MEGABYTE, layers, span));
+                                .formatted(names(dedicated(gpus)), free / MEGABYTE, layers, span));
             }
-            return taken(span, new Allocation(layers, room.machineBytes(layers)));
+            return reserve(span, new Allocation(layers, estimate.hostBytes(layers)));
         } catch (IOException e) {
             throw new StageException("the shard " + shard + " cannot be read: " + e, e);
         }
     }
 
-    private Allocation taken(Span span, Allocation place) throws StageException {
-        long taken = takenOfMachine.addAndGet(place.machineBytes);
-        if (taken > machineBytes + machineBytes / ROUNDING) {
-            left(place);
+    private Allocation reserve(Span span, Allocation allocation) throws StageException {
+        long reserved = reservedHostBytes.addAndGet(allocation.hostBytes);
+        if (reserved > hostBytes + hostBytes / TOLERANCE_DIVISOR) {
+            release(allocation);
             throw new StageException(
                     "the blocks %s need %.0f MB beside the graphics card, which has no more room; %.0f MB of the machine's memory are lent and free"
                             .formatted(
                                     span,
-                                    place.machineBytes / MEGABYTE,
-                                    (machineBytes - taken + place.machineBytes) / MEGABYTE));
+                                    allocation.hostBytes / MEGABYTE,
+                                    (hostBytes - reserved + allocation.hostBytes) / MEGABYTE));
         }
-        return place;
+        return allocation;
     }
 
-    /** A shard is not there any more. */
-    void left(Allocation place) {
-        takenOfMachine.addAndGet(-place.machineBytes);
+    /** Releases the memory of an unloaded shard. */
+    void release(Allocation allocation) {
+        reservedHostBytes.addAndGet(-allocation.hostBytes);
     }
 
-    /** What comes next may end the process. */
-    void begin() {
+    /** Call before a GPU operation that may crash the process. */
+    void writeCrashMarker() {
         try {
-            Files.writeString(trial, "A graphics card is tried for the first time.\n");
+            Files.writeString(crashMarker, "A graphics card is tried for the first time.\n");
         } catch (IOException e) {
             LOG.debug("nobody will know if the card ends this process: {}", e.toString());
         }
     }
 
-    /** It has not. */
-    void end() {
+    /** Call once the GPU operation has returned. */
+    void deleteCrashMarker() {
         try {
-            Files.deleteIfExists(trial);
+            Files.deleteIfExists(crashMarker);
         } catch (IOException e) {
-            LOG.warn("{} cannot be removed, so the card will be left alone: {}", trial, e);
+            LOG.warn("{} cannot be removed, so the card will be left alone: {}", crashMarker, e);
         }
     }
 
-    /** A shard did not get on with them. */
-    void failed(String why) {
-        library.cardFailed();
-        donor.accept("The graphics card is given up, and the processor computes: " + why);
+    /** Stops using GPUs after a shard failed on them. */
+    void disable(String reason) {
+        library.markGpuFailed();
+        notices.accept("The graphics card is given up, and the processor computes: " + reason);
     }
 }

@@ -11,14 +11,16 @@ import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Collections;
 
-/** Reckons how many layers of a shard fit on graphics cards, and what is left for the machine. */
+/**
+ * Estimates how many layers of a shard fit in GPU memory, and how much host memory the rest needs.
+ */
 final class GpuMemoryEstimate {
-    /** What drivers and the screen take besides. */
-    private static final double SHARE_TO_FILL = 0.9;
+    /** Leaves headroom for the driver and the display. */
+    private static final double MAX_FILL_FRACTION = 0.9;
 
     private static final int F16_BYTES = 2;
 
-    /** The embedding, which the processor looks up; 0 without one. */
+    /** Size of the token embedding, which stays on the CPU; 0 if the shard has none. */
     private final long inputBytes;
 
     private final long outputBytes;
@@ -33,13 +35,13 @@ final class GpuMemoryEstimate {
         this.bufferBytes = bufferBytes;
     }
 
-    /** Looks at what a shard holds. */
+    /** Builds the estimate from a shard's tensors and metadata. */
     static GpuMemoryEstimate of(Path shard, Span span, boolean tail, int kvCells)
             throws IOException {
         try (GgufFile file = GgufFile.open(shard)) {
             Metadata metadata = file.metadata();
             String prefix = metadata.text("general.architecture").orElse("") + ".";
-            int width = (int) metadata.whole(prefix + "embedding_length").orElse(0);
+            int width = (int) metadata.integer(prefix + "embedding_length").orElse(0);
             long[] layers = new long[span.length()];
             long input = 0;
             long output = 0;
@@ -53,15 +55,16 @@ final class GpuMemoryEstimate {
                 }
             }
             for (int i = 0; i < layers.length; i++) {
-                layers[i] += kvCells * kvBytes(metadata, prefix, width, i);
+                layers[i] += kvCells * kvBytesPerToken(metadata, prefix, width, i);
             }
-            int vocabulary = (int) metadata.sequenceLength("tokenizer.ggml.tokens");
-            long heads = metadata.whole(prefix + "attention.head_count").orElse(0);
+            int vocabularySize = (int) metadata.arrayLength("tokenizer.ggml.tokens");
+            long heads = metadata.integer(prefix + "attention.head_count").orElse(0);
             return new GpuMemoryEstimate(
                     input,
                     output,
                     layers,
-                    ShardBuffers.of(width, Math.max(0, vocabulary), heads).bytes(tail, kvCells));
+                    ShardBuffers.of(width, Math.max(0, vocabularySize), heads)
+                            .bytes(tail, kvCells));
         }
     }
 
@@ -72,49 +75,54 @@ final class GpuMemoryEstimate {
                 : -1;
     }
 
-    /** Of one position; what the metadata does not say counts as much as it can be. */
-    private static long kvBytes(Metadata metadata, String prefix, int width, int layer) {
+    /**
+     * Returns one layer's KV cache bytes per token, assuming the worst case for missing metadata.
+     */
+    private static long kvBytesPerToken(Metadata metadata, String prefix, int width, int layer) {
         String attention = prefix + "attention.";
-        long heads = metadata.whole(attention + "head_count").orElse(1);
-        long usual = width / Math.max(1, heads);
+        long heads = metadata.integer(attention + "head_count").orElse(1);
+        long defaultLength = width / Math.max(1, heads);
         long length =
-                metadata.whole(attention + "key_length").orElse(usual)
-                        + metadata.whole(attention + "value_length").orElse(usual);
+                metadata.integer(attention + "key_length").orElse(defaultLength)
+                        + metadata.integer(attention + "value_length").orElse(defaultLength);
         return kvHeads(metadata, attention + "head_count_kv", heads, layer) * length * F16_BYTES;
     }
 
     private static long kvHeads(Metadata metadata, String key, long heads, int layer) {
-        int listed = (int) metadata.sequenceLength(key);
+        int listed = (int) metadata.arrayLength(key);
         if (layer >= listed) {
-            return metadata.whole(key).orElse(heads);
+            return metadata.integer(key).orElse(heads);
         }
-        // A block without any keeps running states, which take the room of the others' KV.
-        return metadata.wholes(key, listed)
-                .map(each -> each.get(layer) > 0 ? each.get(layer) : Collections.max(each))
+        // A layer without KV heads is recurrent; its state is budgeted like the largest KV cache.
+        return metadata.integers(key, listed)
+                .map(counts -> counts.get(layer) > 0 ? counts.get(layer) : Collections.max(counts))
                 .orElse(heads);
     }
 
     /**
-     * How many layers fit into so much free memory, as llama.cpp counts them: the output first,
-     * then blocks from the last on.
+     * Returns how many layers fit in the given memory, counted as llama.cpp does: the output layer
+     * first, then transformer layers from the last one backwards.
      */
-    int layers(long freeBytes) {
-        long left = (long) (freeBytes * SHARE_TO_FILL) - bufferBytes - outputBytes;
-        if (left < 0) {
+    int layersThatFit(long freeBytes) {
+        long remaining = (long) (freeBytes * MAX_FILL_FRACTION) - bufferBytes - outputBytes;
+        if (remaining < 0) {
             return 0;
         }
         int fitting = 0;
-        while (fitting < layerBytes.length && layerBytes[layerBytes.length - 1 - fitting] <= left) {
-            left -= layerBytes[layerBytes.length - 1 - fitting];
+        while (fitting < layerBytes.length
+                && layerBytes[layerBytes.length - 1 - fitting] <= remaining) {
+            remaining -= layerBytes[layerBytes.length - 1 - fitting];
             fitting++;
         }
         return fitting == 0 ? 0 : fitting + 1;
     }
 
-    /** What the machine's own memory has to hold with so many layers on cards. */
-    long machineBytes(int cardLayers) {
-        int blocks = layerBytes.length - Math.max(0, cardLayers - 1);
-        long kept = cardLayers == 0 ? outputBytes : inputBytes;
-        return kept + Arrays.stream(layerBytes, 0, Math.max(0, blocks)).sum() + bufferBytes;
+    /** Returns the host memory needed when this many layers are offloaded to GPUs. */
+    long hostBytes(int gpuLayers) {
+        int blocks = layerBytes.length - Math.max(0, gpuLayers - 1);
+        long nonLayerBytes = gpuLayers == 0 ? outputBytes : inputBytes;
+        return nonLayerBytes
+                + Arrays.stream(layerBytes, 0, Math.max(0, blocks)).sum()
+                + bufferBytes;
     }
 }

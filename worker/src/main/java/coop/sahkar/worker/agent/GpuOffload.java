@@ -1,29 +1,29 @@
 package coop.sahkar.worker.agent;
 
 /**
- * What of a shard goes to a graphics card.
+ * How many of a shard's layers are offloaded to the GPU.
  *
- * @param mostLayers so many at most
- * @param asked whether the donor has asked for that number, so that nothing is reckoned
+ * @param maxLayers the maximum number of layers
+ * @param explicit whether the donor set the number, in which case it is not fitted to GPU memory
  */
-public record GpuOffload(int mostLayers, boolean asked) {
-    /** The processor computes. */
+public record GpuOffload(int maxLayers, boolean explicit) {
+    /** CPU only. */
     public static final GpuOffload OFF = new GpuOffload(0, true);
 
-    /** As much as fits on the cards that are there. */
+    /** As many layers as fit on the available GPUs. */
     public static final GpuOffload AUTO = new GpuOffload(Integer.MAX_VALUE, false);
 
     public GpuOffload {
-        if (mostLayers < 0) {
+        if (maxLayers < 0) {
             throw new IllegalArgumentException(
-                    "a graphics card takes 0 layers or more, not " + mostLayers);
+                    "a graphics card takes 0 layers or more, not " + maxLayers);
         }
     }
 
     /**
-     * Reads {@code off}, {@code auto} or a number of layers.
+     * Parses {@code off}, {@code auto} or a number of layers.
      *
-     * @throws IllegalArgumentException in a sentence, if it is none of those
+     * @throws IllegalArgumentException for any other text
      */
     public static GpuOffload parse(String text) {
         if (text.equals("off")) {

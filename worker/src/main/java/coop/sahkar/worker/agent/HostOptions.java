@@ -6,54 +6,54 @@ import coop.sahkar.worker.llama.StageOptions;
 import java.util.function.LongSupplier;
 
 /**
- * How shards are hosted.
+ * Settings for hosting shards.
  *
- * @param machineBytes memory of the machine that the donor lends
- * @param cardBytes tells how much graphics cards lend besides at this moment
- * @param threads threads of each stage
- * @param maxSequences sessions a stage tells apart
- * @param drainMillis how long sessions of a shard that is given up may go on
- * @param retry rest of a shard after it has failed
+ * @param hostBytes host memory that the donor lends
+ * @param gpuBytes supplies the GPU memory currently lent in addition
+ * @param threads compute threads per stage
+ * @param maxSequences maximum number of sessions per stage
+ * @param drainMillis how long sessions may keep running on an unassigned shard
+ * @param retry backoff before a failed shard is retried
  */
 public record HostOptions(
-        long machineBytes,
-        LongSupplier cardBytes,
+        long hostBytes,
+        LongSupplier gpuBytes,
         int threads,
         int maxSequences,
         long drainMillis,
         Backoff retry) {
-    /** On a machine without graphics cards. */
+    /** Creates options for a machine without GPUs. */
     public HostOptions(
             long lentBytes, int threads, int maxSequences, long drainMillis, Backoff retry) {
         this(lentBytes, () -> 0, threads, maxSequences, drainMillis, retry);
     }
 
-    /** All memory that is lent. */
+    /** Returns the total lent memory, host and GPU. */
     long lentBytes() {
-        return machineBytes + cardBytes.getAsLong();
+        return hostBytes + gpuBytes.getAsLong();
     }
 
     /**
-     * Of a shard.
+     * Returns the options for a shard's stage.
      *
-     * @param mostSequences that there is room for
+     * @param sequenceCapacity number of sequences that fit in memory
      */
-    StageOptions stage(int kvCells, int mostSequences) {
+    StageOptions stageOptions(int kvCells, int sequenceCapacity) {
         return new StageOptions(
                 threads,
                 kvCells,
-                Math.min(maxSequences, mostSequences),
+                Math.min(maxSequences, sequenceCapacity),
                 Math.min(ShardBuffers.MAX_ROWS, kvCells),
                 StageOptions.KvType.F16);
     }
 
-    /** Of a draft model with so many positions. */
-    StageOptions draft(int kvCells) {
+    /** Returns the options for a draft model with the given KV cache size. */
+    StageOptions draftOptions(int kvCells) {
         return new StageOptions(
                 threads,
                 kvCells,
                 DraftModel.SEQUENCES,
-                Math.min(DraftModel.MOST_ROWS, kvCells),
+                Math.min(DraftModel.MAX_ROWS, kvCells),
                 StageOptions.KvType.F16);
     }
 }

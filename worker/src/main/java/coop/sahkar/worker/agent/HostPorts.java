@@ -7,15 +7,15 @@ import coop.sahkar.worker.ring.SessionDirectory;
 import coop.sahkar.worker.store.ShardKey;
 
 /**
- * What a shard host works with.
+ * The collaborators of a {@link ShardHost}.
  *
  * @param loader loads shards into memory
- * @param links the way to other workers
- * @param logs where stages keep what they have sent
- * @param directory where the ring finds stages
- * @param heads where generations find heads
- * @param rerouting where heads ask for other routes
- * @param changed called on the host's thread after every change; must not block
+ * @param links connections to other workers
+ * @param logs storage for the stages' boundary logs
+ * @param directory where other workers' links look up stages
+ * @param heads where generations look up heads
+ * @param rerouting requests replacement routes for heads
+ * @param onChange called on the host's thread after every change; must not block
  */
 record HostPorts(
         StageLoader loader,
@@ -24,9 +24,9 @@ record HostPorts(
         SessionDirectory directory,
         HeadRegistry heads,
         RouteProvider rerouting,
-        Runnable changed) {
+        Runnable onChange) {
 
-    /** Where heads are entered so that generations can be run from them. */
+    /** Registers heads so that generations can start on them. */
     interface HeadRegistry {
         void register(HostedHead head);
 

@@ -4,53 +4,53 @@ import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.store.Cancellation;
 import org.jspecify.annotations.Nullable;
 
-/** A draft model and all that is open for it. Changed by the host's thread alone. */
+/** A draft model and its open resources. Modified only by the shard host's thread. */
 final class HostedDraft {
-    final DesiredDraft wish;
+    final DesiredDraft spec;
 
-    /** The head that it guesses for. */
+    /** The head that it drafts tokens for. */
     final HostedShard shard;
 
     final Cancellation cancellation = new Cancellation();
 
-    /** Filled by the draft model's thread, when it has loaded it. */
-    final LoadedWeights loaded = new LoadedWeights();
+    /** Set by the draft model's thread after loading. */
+    final LoadedWeights weights = new LoadedWeights();
 
     ShardFetcher.@Nullable FetchedDraft fetched;
 
-    /** Positions that its KV cache holds, or is to hold. */
+    /** Actual or planned KV cache size, in tokens. */
     int kvCells;
 
     @Nullable DraftModel model;
     boolean failed;
     long retryAtMillis;
 
-    HostedDraft(DesiredDraft wish, HostedShard shard) {
-        this.wish = wish;
+    HostedDraft(DesiredDraft spec, HostedShard shard) {
+        this.spec = spec;
         this.shard = shard;
     }
 
-    /** Memory that it takes, or is about to. */
+    /** Returns the memory in use or reserved; 0 until loading starts. */
     long memoryBytes() {
         return model == null ? 0 : neededBytes();
     }
 
-    /** Memory that it takes with so many positions, once it is loaded. */
+    /** Returns the memory needed once loaded with {@link #kvCells}. */
     long neededBytes() {
         ShardFetcher.FetchedDraft file = fetched;
         return file == null
                 ? 0
-                : file.sizes().memoryBytes(file.blocks(), kvCells, DraftModel.MOST_ROWS);
+                : file.sizes().memoryBytes(file.span(), kvCells, DraftModel.MAX_ROWS);
     }
 
-    /** Closes everything, in order. May take as long as a batch. */
+    /** Closes all resources in order. May block until the current batch finishes. */
     void release() {
         cancellation.cancel();
         DraftModel running = model;
         if (running != null) {
             running.close();
         }
-        loaded.free(wish.name());
+        weights.free(spec.name());
         ShardFetcher.FetchedDraft file = fetched;
         if (file != null) {
             file.stored().close();

@@ -9,14 +9,14 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A head that generations can be run from.
+ * A head stage on which generations can start.
  *
- * @param key model and blocks
- * @param engine its stage at work
- * @param vocabulary the model's tokens
- * @param chatTemplate how the model wants conversations written
- * @param contextLength positions one session may have here
- * @param draft guesses what its generations will say; null in it where nothing does
+ * @param key model and span
+ * @param engine the engine that runs the stage
+ * @param vocabulary the model's vocabulary
+ * @param chatTemplate the model's chat template
+ * @param contextLength maximum tokens per session on this worker
+ * @param draft the draft model for speculative decoding; holds null if there is none
  */
 record HostedHead(
         ShardKey key,

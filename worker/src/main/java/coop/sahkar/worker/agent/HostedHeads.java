@@ -13,8 +13,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 
 /**
- * The heads that generations can be run from. Two of one model may stand here for a while, when a
- * placement cuts it anew: the ticket says which is meant. Safe for use by many threads.
+ * The heads on which generations can start. While a new placement splits a model differently, two
+ * heads of that model may coexist; the ticket's span selects one. Thread-safe.
  */
 final class HostedHeads implements HeadHost, HostPorts.HeadRegistry {
     private record HeadKey(String modelId, Span span) {
@@ -61,18 +61,18 @@ final class HostedHeads implements HeadHost, HostPorts.HeadRegistry {
             DraftModel draft = head.draft().get();
             if (draft != null) {
                 SessionId session = start.ticket().ticket().session();
-                draft.follow(
+                draft.attach(
                         session,
-                        start.said(),
-                        start.restMillis(),
+                        start.allTokens(),
+                        start.cacheTtlMillis(),
                         start.drafter(),
-                        () -> head.engine().drafted(session));
+                        () -> head.engine().onDraftReady(session));
             }
-            boolean taken = head.engine().start(start);
-            if (!taken) {
+            boolean accepted = head.engine().start(start);
+            if (!accepted) {
                 start.drafter().close();
             }
-            return taken;
+            return accepted;
         }
 
         @Override

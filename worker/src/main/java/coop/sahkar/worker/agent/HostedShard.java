@@ -10,18 +10,18 @@ import coop.sahkar.worker.store.StoredFile;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
-/** One shard and all that is open for it. Changed by the host's thread alone. */
+/** A shard and its open resources. Modified only by the shard host's thread. */
 final class HostedShard {
-    final DesiredShard wish;
+    final DesiredShard spec;
     final Cancellation cancellation = new Cancellation();
 
-    /** Filled by the engine's thread, when it has loaded the shard. */
-    final LoadedWeights loaded = new LoadedWeights();
+    /** Set by the engine's thread after loading. */
+    final LoadedWeights weights = new LoadedWeights();
 
-    /** Guesses for this head; null if nothing does. */
+    /** This head's draft model; holds null if there is none. */
     final AtomicReference<@Nullable DraftModel> draft = new AtomicReference<>();
 
-    /** Why nothing does though something should, in a sentence. */
+    /** Why the assigned draft model is not running; empty if there is no problem. */
     volatile String draftProblem = "";
 
     ShardPhase phase = ShardPhase.FETCHING;
@@ -35,26 +35,26 @@ final class HostedShard {
     @Nullable StageEngine engine;
     @Nullable ChatTemplate chatTemplate;
 
-    /** Written by fetching threads. */
+    /** Written by fetch threads. */
     volatile long bytesDone;
 
     volatile long bytesTotal;
 
-    HostedShard(DesiredShard wish) {
-        this.wish = wish;
+    HostedShard(DesiredShard spec) {
+        this.spec = spec;
     }
 
     ShardKey key() {
-        return wish.key();
+        return spec.key();
     }
 
     ObservedShard observed() {
-        return new ObservedShard(key(), wish.kvCells(), phase, memoryBytes, retryAtMillis);
+        return new ObservedShard(key(), spec.kvCells(), phase, memoryBytes, retryAtMillis);
     }
 
     ShardStatus status() {
         StageEngine running = engine;
-        DraftModel guesses = draft.get();
+        DraftModel draftModel = draft.get();
         return new ShardStatus(
                 key(),
                 phase,
@@ -62,18 +62,18 @@ final class HostedShard {
                 bytesTotal,
                 failure,
                 running == null ? null : running.stats(),
-                guesses == null ? "" : guesses.name(),
+                draftModel == null ? "" : draftModel.name(),
                 draftProblem);
     }
 
-    /** Closes everything, in order. May take as long as a batch. */
+    /** Closes all resources in order. May block until the current batch finishes. */
     void release() {
         cancellation.cancel();
         StageEngine running = engine;
         if (running != null) {
             running.close();
         }
-        loaded.free(key().described());
+        weights.free(key().description());
         StoredFile file = stored;
         if (file != null) {
             file.close();

@@ -9,30 +9,32 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Does what an answer needs between two batches, many times and for nobody, while the shards are
- * still being fetched. In a young JVM the first check of a signature and the first messages take a
- * hundred times as long as later ones, and a session that was saved from a lost worker would wait
- * for them.
+ * Warms up the code that runs between two batches while the shards are still being fetched. In a
+ * cold JVM the first signature check and the first messages are a hundred times slower than later
+ * ones, which would delay a session that fails over to this worker.
  */
 final class JitWarmUp {
     private static final Logger LOG = LoggerFactory.getLogger(JitWarmUp.class);
 
-    private static final AtomicBoolean TAKEN = new AtomicBoolean();
+    private static final AtomicBoolean STARTED = new AtomicBoolean();
 
     private JitWarmUp() {}
 
-    /** Takes them on a thread of its own, once per JVM: all its workers share the compiled code. */
-    static void take() {
-        if (TAKEN.compareAndSet(false, true)) {
-            var _ = Thread.ofPlatform().daemon().name("first-steps").start(JitWarmUp::rehearse);
+    /**
+     * Starts the warm-up on its own thread, once per JVM: all workers in it share the compiled
+     * code.
+     */
+    static void startOnce() {
+        if (STARTED.compareAndSet(false, true)) {
+            var _ = Thread.ofPlatform().daemon().name("first-steps").start(JitWarmUp::run);
         }
     }
 
-    private static void rehearse() {
+    private static void run() {
         try {
-            long began = Time.system().nanoTime();
+            long startNanos = Time.system().nanoTime();
             int tokens = RingWarmup.run(Time.system()::nanoTime);
-            long millis = TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - began);
+            long millis = TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - startNanos);
             LOG.debug("rehearsed {} tokens in {} ms", tokens, millis);
         } catch (GeneralSecurityException | RuntimeException e) {
             LOG.warn("the first session here will be slow: {}", e.toString());

@@ -11,24 +11,27 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Where a worker last heard that coordinators are, kept in its data folder: so that it finds the
- * pool again when those are gone that it was once told of.
+ * The last known coordinator addresses, persisted in the data directory so that a worker finds the
+ * pool again after the coordinators it was configured with are gone.
  */
 public final class KnownCoordinators {
     private static final Logger LOG = LoggerFactory.getLogger(KnownCoordinators.class);
-    private static final String NAME = "coordinators";
+    private static final String FILE_NAME = "coordinators";
 
     private final Path file;
-    private List<String> kept;
+    private List<String> addresses;
 
-    private KnownCoordinators(Path file, List<String> kept) {
+    private KnownCoordinators(Path file, List<String> addresses) {
         this.file = file;
-        this.kept = kept;
+        this.addresses = addresses;
     }
 
-    /** Those of a worker's data folder; none where nothing can be read. */
-    public static KnownCoordinators in(Path data) {
-        Path file = data.resolve(NAME);
+    /**
+     * Loads the addresses from a worker's data directory; empty if the file is missing or
+     * unreadable.
+     */
+    public static KnownCoordinators load(Path dataDir) {
+        Path file = dataDir.resolve(FILE_NAME);
         try {
             List<String> lines =
                     Files.exists(file)
@@ -41,35 +44,34 @@ public final class KnownCoordinators {
         }
     }
 
-    /** All of them, host:port. */
+    /** Returns all saved addresses as host:port. */
     public synchronized List<String> all() {
-        return kept;
+        return addresses;
     }
 
     /**
-     * Those that were named and, if one of them belongs to the pool that is known here, the rest of
-     * it, too.
+     * Returns the configured addresses, plus the saved ones if the two lists overlap (same pool).
      *
-     * @param named host:port each
+     * @param configured addresses as host:port
      */
-    public synchronized List<String> with(List<String> named) {
-        Set<String> all = new LinkedHashSet<>(named);
-        if (kept.stream().anyMatch(all::contains)) {
-            all.addAll(kept);
+    public synchronized List<String> mergeWith(List<String> configured) {
+        Set<String> all = new LinkedHashSet<>(configured);
+        if (addresses.stream().anyMatch(all::contains)) {
+            all.addAll(addresses);
         }
         return List.copyOf(all);
     }
 
-    /** Keeps these in place of the others. */
-    synchronized void keep(List<String> coordinators) {
-        if (coordinators.equals(kept)) {
+    /** Replaces the saved addresses. */
+    synchronized void save(List<String> coordinators) {
+        if (coordinators.equals(addresses)) {
             return;
         }
-        kept = List.copyOf(coordinators);
+        addresses = List.copyOf(coordinators);
         try {
-            Path fresh = file.resolveSibling(NAME + ".new");
-            Files.writeString(fresh, String.join("\n", kept) + "\n");
-            Files.move(fresh, file, StandardCopyOption.REPLACE_EXISTING);
+            Path temp = file.resolveSibling(FILE_NAME + ".new");
+            Files.writeString(temp, String.join("\n", addresses) + "\n");
+            Files.move(temp, file, StandardCopyOption.REPLACE_EXISTING);
         } catch (IOException e) {
             LOG.warn("{} cannot be written: {}", file, e.toString());
         }

@@ -17,37 +17,38 @@ import java.util.List;
 /** Loads shards with llama.cpp. */
 final class LlamaLoader implements StageLoader {
     private final LlamaLibrary library;
-    private final GpuAllocator cards;
+    private final GpuAllocator gpus;
 
-    LlamaLoader(LlamaLibrary library, GpuAllocator cards) {
+    LlamaLoader(LlamaLibrary library, GpuAllocator gpus) {
         this.library = library;
-        this.cards = cards;
+        this.gpus = gpus;
     }
 
-    private record Model(LlamaModel model, LoadedStage stage, Runnable left) implements Loaded {
+    private record Model(LlamaModel model, LoadedStage stage, Runnable releaseMemory)
+            implements Loaded {
         @Override
         public void close() {
             model.close();
-            left.run();
+            releaseMemory.run();
         }
     }
 
     @Override
     public Loaded load(Path file, Span span, int blockCount, StageOptions options)
             throws StageException {
-        GpuAllocator.Allocation place = cards.place(file, span, blockCount, options);
-        if (place.layers() > 0) {
-            cards.begin();
+        GpuAllocator.Allocation allocation = gpus.allocate(file, span, blockCount, options);
+        if (allocation.layers() > 0) {
+            gpus.writeCrashMarker();
             try {
-                return load(file, span, blockCount, options, place);
+                return load(file, span, blockCount, options, allocation);
             } catch (StageException | StageLostException e) {
-                cards.failed(String.valueOf(e.getMessage()));
+                gpus.disable(String.valueOf(e.getMessage()));
             } finally {
-                cards.end();
+                gpus.deleteCrashMarker();
             }
-            place = cards.place(file, span, blockCount, options);
+            allocation = gpus.allocate(file, span, blockCount, options);
         }
-        return load(file, span, blockCount, options, place);
+        return load(file, span, blockCount, options, allocation);
     }
 
     private Loaded load(
@@ -55,19 +56,20 @@ final class LlamaLoader implements StageLoader {
             Span span,
             int blockCount,
             StageOptions options,
-            GpuAllocator.Allocation place)
+            GpuAllocator.Allocation allocation)
             throws StageException {
-        Deque<Runnable> undo = new ArrayDeque<>(List.of(() -> cards.left(place)));
+        Deque<Runnable> undo = new ArrayDeque<>(List.of(() -> gpus.release(allocation)));
         try {
-            LlamaModel model = LlamaModel.load(library, file, place.layers());
+            LlamaModel model = LlamaModel.load(library, file, allocation.layers());
             undo.push(model::close);
             LlamaStage opened = model.openStage(span, blockCount, options);
             undo.push(opened::close);
-            boolean tokens = span.isHead() || span.isTail(blockCount);
-            LoadedStage stage = new LoadedStage(opened, tokens ? model.vocabulary() : null);
-            StageWarmup.of(stage);
+            boolean needsVocabulary = span.isHead() || span.isTail(blockCount);
+            LoadedStage stage =
+                    new LoadedStage(opened, needsVocabulary ? model.vocabulary() : null);
+            StageWarmup.warmUp(stage);
             undo.clear();
-            return new Model(model, stage, () -> cards.left(place));
+            return new Model(model, stage, () -> gpus.release(allocation));
         } finally {
             undo.forEach(Runnable::run);
         }

@@ -5,25 +5,28 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What was loaded for a stage; held by the thread that loaded it until the stage is closed. */
+/**
+ * Holds a stage's loaded weights from the time the loading thread sets them until the stage is
+ * closed.
+ */
 final class LoadedWeights {
     private static final Logger LOG = LoggerFactory.getLogger(LoadedWeights.class);
 
     private final AtomicReference<StageLoader.@Nullable Loaded> loaded = new AtomicReference<>();
 
-    void are(StageLoader.Loaded what) {
-        loaded.set(what);
+    void set(StageLoader.Loaded weights) {
+        loaded.set(weights);
     }
 
-    /** Null as long as nothing is loaded, and when it was freed. */
+    /** Returns the weights; null before loading and after {@link #free}. */
     StageLoader.@Nullable Loaded get() {
         return loaded.get();
     }
 
     /**
-     * Frees them, if there are any; their stage is closed.
+     * Frees the weights, if any. Their stage must already be closed.
      *
-     * @param name for the log
+     * @param name used in log messages
      */
     void free(String name) {
         StageLoader.Loaded weights = loaded.getAndSet(null);

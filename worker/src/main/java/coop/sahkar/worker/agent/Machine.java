@@ -10,43 +10,45 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * What this machine has to lend.
+ * The resources that this machine can lend.
  *
- * @param memoryBytes memory in all
- * @param availableBytes memory that could be taken without driving anything out
- * @param cores physical cores this process may use
+ * @param memoryBytes the total memory
+ * @param availableBytes the memory that is available without swapping
+ * @param cores the physical cores that this process may use
  */
 public record Machine(long memoryBytes, long availableBytes, int cores) {
-    private static final Path MEMORY = Path.of("/proc/meminfo");
-    private static final Path PROCESSORS = Path.of("/proc/cpuinfo");
+    private static final Path MEMINFO = Path.of("/proc/meminfo");
+    private static final Path CPUINFO = Path.of("/proc/cpuinfo");
     private static final double LENT_SHARE_OF_AVAILABLE = 0.7;
     private static final double LENT_SHARE_OF_MEMORY = 0.6;
 
-    /** Looks. */
+    /** Detects this machine's resources. */
     public static Machine read() {
         OperatingSystemMXBean system =
                 ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
         long memory = system.getTotalMemorySize();
-        long available = available(lines(MEMORY), system.getFreeMemorySize());
+        long available = parseAvailableBytes(readLines(MEMINFO), system.getFreeMemorySize());
         int processors = Runtime.getRuntime().availableProcessors();
         return new Machine(
-                memory, Math.min(memory, available), cores(lines(PROCESSORS), processors));
+                memory,
+                Math.min(memory, available),
+                countPhysicalCores(readLines(CPUINFO), processors));
     }
 
-    /** Whether there may be graphics cards, whose memory is not counted here. */
-    public static boolean mayHaveCards() {
-        return GpuAllocator.signs();
+    /** Whether the machine may have GPUs, whose memory is not counted here. */
+    public static boolean mayHaveGpus() {
+        return GpuAllocator.mayHaveGpu();
     }
 
-    /** What a donor lends who says nothing about it. */
-    public long sensibleMemoryBytes() {
+    /** The memory to lend if the donor sets no amount. */
+    public long defaultLentBytes() {
         return (long)
                 Math.min(
                         availableBytes * LENT_SHARE_OF_AVAILABLE,
                         memoryBytes * LENT_SHARE_OF_MEMORY);
     }
 
-    private static List<String> lines(Path path) {
+    private static List<String> readLines(Path path) {
         try {
             return Files.readAllLines(path);
         } catch (IOException e) {
@@ -54,25 +56,27 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
         }
     }
 
-    static long available(List<String> meminfo, long otherwise) {
+    static long parseAvailableBytes(List<String> meminfo, long fallback) {
         for (String line : meminfo) {
             String[] fields = line.split("\\s+", -1);
             if (fields.length >= 2 && fields[0].equals("MemAvailable:")) {
                 return Long.parseLong(fields[1]) * 1024;
             }
         }
-        return otherwise;
+        return fallback;
     }
 
-    /** Two threads of one core compete for the same arithmetic, so cores are what counts. */
-    static int cores(List<String> cpuinfo, int processors) {
+    /**
+     * Counts physical cores, because the hardware threads of one core share its arithmetic units.
+     */
+    static int countPhysicalCores(List<String> cpuinfo, int processors) {
         Set<String> cores = new HashSet<>();
-        String chip = "";
+        String socket = "";
         for (String line : cpuinfo) {
             if (line.startsWith("physical id")) {
-                chip = line;
+                socket = line;
             } else if (line.startsWith("core id")) {
-                cores.add(chip + line);
+                cores.add(socket + line);
             }
         }
         return cores.isEmpty() ? processors : Math.min(cores.size(), processors);

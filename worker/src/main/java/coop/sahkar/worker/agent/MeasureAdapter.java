@@ -10,29 +10,29 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 
-/** Lists of peers as they come over the wire, and what was measured, on its way back. */
+/** Converts peer lists from protobuf, and measured latencies to protobuf. */
 final class MeasureAdapter {
     private MeasureAdapter() {}
 
-    /** The peers to measure; those beyond a bound are left out. */
-    static List<PingTarget> read(MeasurePeers wire) {
+    /** Returns the peers to measure, skipping entries that exceed the protocol limits. */
+    static List<PingTarget> fromWire(MeasurePeers wire) {
         List<PingTarget> peers = new ArrayList<>();
         for (PeerEndpoint peer : wire.getPeersList()) {
-            boolean fits =
+            boolean withinLimits =
                     peers.size() < Limits.MAX_MEASURED_PEERS
                             && peer.getWorkerId().length() <= Limits.MAX_WORKER_ID
                             && peer.getEndpoint().length() <= Limits.MAX_ENDPOINT;
-            if (fits) {
+            if (withinLimits) {
                 peers.add(new PingTarget(peer.getWorkerId(), peer.getEndpoint()));
             }
         }
         return peers;
     }
 
-    static PeerLatencies write(SortedMap<String, Integer> micros) {
+    static PeerLatencies toWire(SortedMap<String, Integer> micros) {
         PeerLatencies.Builder latencies = PeerLatencies.newBuilder();
-        micros.forEach((peer, way) ->
-                latencies.addPeers(PeerLatency.newBuilder().setWorkerId(peer).setMicros(way)));
+        micros.forEach((peer, latency) ->
+                latencies.addPeers(PeerLatency.newBuilder().setWorkerId(peer).setMicros(latency)));
         return latencies.build();
     }
 }

@@ -29,29 +29,30 @@ final class MetricsServer implements AutoCloseable {
     }
 
     /**
-     * Listens.
+     * Starts the server.
      *
-     * @param page makes the page anew for every reader
-     * @throws IOException in a sentence, if the port is taken
+     * @param page renders the metrics for each scrape
+     * @throws IOException if the port is in use
      */
-    static MetricsServer start(InetSocketAddress at, Supplier<String> page) throws IOException {
+    static MetricsServer start(InetSocketAddress address, Supplier<String> page)
+            throws IOException {
         HttpServer server;
         try {
-            server = HttpServer.create(at, BACKLOG);
+            server = HttpServer.create(address, BACKLOG);
         } catch (IOException e) {
             throw new IOException(
                     "cannot show metrics at %s:%d (%s); choose another address or port"
-                            .formatted(at.getHostString(), at.getPort(), e.getMessage()),
+                            .formatted(address.getHostString(), address.getPort(), e.getMessage()),
                     e);
         }
         ExecutorService threads = Executors.newSingleThreadExecutor(Thread.ofVirtual().factory());
         server.setExecutor(threads);
-        server.createContext("/", exchange -> answer(exchange, page));
+        server.createContext("/", exchange -> handle(exchange, page));
         server.start();
         return new MetricsServer(server, threads);
     }
 
-    private static void answer(HttpExchange exchange, Supplier<String> page) {
+    private static void handle(HttpExchange exchange, Supplier<String> page) {
         try (exchange) {
             if (!exchange.getRequestURI().getPath().equals(PATH)) {
                 exchange.sendResponseHeaders(404, -1);
@@ -76,14 +77,16 @@ final class MetricsServer implements AutoCloseable {
         }
     }
 
-    /** The page's address. */
+    /** The URL of the metrics page. */
     URI url() {
-        InetSocketAddress at = server.getAddress();
-        String host = at.getAddress().getHostAddress();
+        InetSocketAddress address = server.getAddress();
+        String host = address.getAddress().getHostAddress();
         return URI.create(
                 "http://%s:%d%s"
                         .formatted(
-                                host.contains(":") ? "[" + host + "]" : host, at.getPort(), PATH));
+                                host.contains(":") ? "[" + host + "]" : host,
+                                address.getPort(),
+                                PATH));
     }
 
     @Override

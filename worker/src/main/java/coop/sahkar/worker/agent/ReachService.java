@@ -5,7 +5,7 @@ import coop.sahkar.proto.v1.WhoReply;
 import coop.sahkar.proto.v1.WhoRequest;
 import io.grpc.stub.StreamObserver;
 
-/** Says who listens here, to coordinators that try whether this worker can be dialled. */
+/** Returns this worker's id to coordinators that probe whether it is directly reachable. */
 final class ReachService extends ReachGrpc.ReachImplBase {
     private final String workerId;
 

@@ -7,12 +7,12 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * Decides what a worker does next: what the pool wants against what is here. Goals: nothing that is
- * wanted is touched; what is no longer wanted ends its sessions first; memory lent is never
- * exceeded, so a new shard waits for an old one's memory if that is about to be free.
+ * Compares the desired shards with the observed ones and decides what a worker does next. Assigned
+ * shards are never disturbed; unassigned shards drain first; lent memory is never exceeded, so a
+ * new shard waits for memory that an old one is about to free.
  *
- * <p>A function: no I/O, no clock. It is asked again after every change, and says nothing twice
- * because what it said has changed what is observed.
+ * <p>A pure function: no I/O, no clock. It runs after every change and never repeats an action,
+ * because applying an action changes the observed state.
  */
 public final class Reconciler {
     private static final long MEGABYTE = 1_000_000;
@@ -38,9 +38,9 @@ public final class Reconciler {
     }
 
     /**
-     * What to do now, in this order.
+     * Returns the actions to apply now, in order.
      *
-     * @param lentBytes memory the donor lends
+     * @param lentBytes memory that the donor lends
      */
     public static List<Action> next(
             DesiredState desired, List<ObservedShard> observed, long lentBytes, long nowMillis) {
@@ -50,7 +50,7 @@ public final class Reconciler {
     private List<Action> actions() {
         List<Action> actions = new ArrayList<>();
         for (ObservedShard shard : observed.values()) {
-            if (wanted(shard)) {
+            if (isWanted(shard)) {
                 advance(shard, actions);
             } else {
                 retire(shard, actions);
@@ -64,9 +64,9 @@ public final class Reconciler {
         return actions;
     }
 
-    private boolean wanted(ObservedShard shard) {
-        DesiredShard wish = desired.get(shard.key());
-        return wish != null && wish.kvCells() == shard.kvCells();
+    private boolean isWanted(ObservedShard shard) {
+        DesiredShard spec = desired.get(shard.key());
+        return spec != null && spec.kvCells() == shard.kvCells();
     }
 
     private void advance(ObservedShard shard, List<Action> actions) {
@@ -74,15 +74,15 @@ public final class Reconciler {
             case FETCHING, LOADING, SERVING -> {}
             case FETCHED -> load(shard, actions);
             case LOADED -> actions.add(new Action.Serve(shard.key()));
-            // It was given up and is wanted again: what is draining cannot be called back.
+            // Unassigned and then assigned again: draining cannot be undone.
             case DRAINING -> {}
             case DRAINED -> actions.add(new Action.Drop(shard.key()));
             case FAILED -> {
                 if (nowMillis >= shard.retryAtMillis()) {
                     actions.add(new Action.Drop(shard.key()));
-                    DesiredShard wish = desired.get(shard.key());
-                    if (wish != null) {
-                        actions.add(new Action.Fetch(wish));
+                    DesiredShard spec = desired.get(shard.key());
+                    if (spec != null) {
+                        actions.add(new Action.Fetch(spec));
                     }
                 }
             }
@@ -102,34 +102,33 @@ public final class Reconciler {
         if (shard.memoryBytes() <= freeBytes) {
             freeBytes -= shard.memoryBytes();
             actions.add(new Action.Load(shard.key()));
-        } else if (shard.memoryBytes() > freeBytes + leavingBytes()) {
-            actions.add(new Action.Fail(shard.key(), tooLittle(shard)));
+        } else if (shard.memoryBytes() > freeBytes + reclaimableBytes()) {
+            actions.add(new Action.Fail(shard.key(), outOfMemoryMessage(shard)));
         }
     }
 
-    /** Memory of shards that are in it and not wanted. */
-    private long leavingBytes() {
+    /** Returns the memory that retiring shards are about to free. */
+    private long reclaimableBytes() {
         return observed.values().stream()
-                .filter(shard -> shard.inMemory() && leaving(shard))
+                .filter(shard -> shard.inMemory() && isRetiring(shard))
                 .mapToLong(ObservedShard::memoryBytes)
                 .sum();
     }
 
-    private boolean leaving(ObservedShard shard) {
-        return !wanted(shard)
+    private boolean isRetiring(ObservedShard shard) {
+        return !isWanted(shard)
                 || shard.phase() == ShardPhase.DRAINING
                 || shard.phase() == ShardPhase.DRAINED;
     }
 
-    private String tooLittle(ObservedShard shard) {
-        return tooLittle(shard.key(), shard.memoryBytes(), freeBytes, lentBytes);
+    private String outOfMemoryMessage(ObservedShard shard) {
+        return outOfMemoryMessage(shard.key(), shard.memoryBytes(), freeBytes, lentBytes);
     }
 
-    /** Says that a shard does not fit. */
-    static String tooLittle(ShardKey key, long needed, long free, long lent) {
+    static String outOfMemoryMessage(ShardKey key, long needed, long free, long lent) {
         return "%s: needs %d MB of memory, %d MB lent, %d MB of them free; lend more or wait for"
                         .formatted(
-                                key.described(),
+                                key.description(),
                                 Math.ceilDiv(needed, MEGABYTE),
                                 lent / MEGABYTE,
                                 Math.max(0, free) / MEGABYTE)

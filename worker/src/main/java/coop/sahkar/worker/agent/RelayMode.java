@@ -2,13 +2,13 @@ package coop.sahkar.worker.agent;
 
 import coop.sahkar.proto.v1.RelayWish;
 
-/** When a worker is reached through coordinators. */
+/** Whether connections to a worker are relayed through coordinators. */
 public enum RelayMode {
-    /** When a coordinator does not find it at its endpoint. */
+    /** Only if a coordinator cannot reach the worker's endpoint. */
     AUTO,
-    /** Always, so that nobody needs to connect to it. */
+    /** Always, so that the worker needs no inbound connections. */
     ALWAYS,
-    /** Never: others reach its endpoint, even if a coordinator does not. */
+    /** Never: peers can reach the endpoint even if a coordinator cannot. */
     NEVER;
 
     RelayWish toWire() {

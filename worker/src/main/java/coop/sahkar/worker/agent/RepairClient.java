@@ -31,12 +31,12 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Asks the coordinators for another route, one after the other until one has a word to say. Safe
- * for use by many threads; never waits.
+ * Requests a replacement route from the coordinators, trying each in turn until one replies.
+ * Thread-safe and non-blocking.
  */
 final class RepairClient implements RouteProvider, AutoCloseable {
-    /** A coordinator that does not answer within this is passed over. */
-    private static final long ANSWER_MILLIS = 1_500;
+    /** A coordinator that does not reply within this time is skipped. */
+    private static final long TIMEOUT_MILLIS = 1_500;
 
     private final Time time;
     private final Supplier<List<String>> coordinators;
@@ -46,8 +46,10 @@ final class RepairClient implements RouteProvider, AutoCloseable {
     private boolean closed; // guarded by channels
 
     /**
-     * @param coordinators every coordinator known, host:port, the one to ask first at the front
-     * @param transport how they are dialled
+     * Creates a client.
+     *
+     * @param coordinators all known coordinators as host:port, in order of preference
+     * @param transport opens connections to them
      */
     RepairClient(
             Supplier<List<String>> coordinators,
@@ -61,18 +63,21 @@ final class RepairClient implements RouteProvider, AutoCloseable {
     }
 
     @Override
-    public void ask(
-            SealedTicket newest, Set<String> lost, Problem why, Consumer<RerouteResult> answer) {
+    public void requestRoute(
+            SealedTicket newest,
+            Set<String> lost,
+            Problem cause,
+            Consumer<RerouteResult> callback) {
         RepairRequest request =
                 RepairRequest.newBuilder()
                         .setCurrent(Tickets.toWire(newest))
                         .addAllLostWorkers(lost)
-                        .setWhy(Wire.toWire(why))
+                        .setWhy(Wire.toWire(cause))
                         .build();
-        askNext(request, coordinators.get().iterator(), answer, null);
+        tryNext(request, coordinators.get().iterator(), callback, null);
     }
 
-    /** Connects to a coordinator, so that a repair need not wait for that. */
+    /** Connects to a coordinator in advance, so that a repair does not wait for the handshake. */
     void connect(String coordinator) {
         ManagedChannel channel = channel(coordinator);
         if (channel != null) {
@@ -80,19 +85,21 @@ final class RepairClient implements RouteProvider, AutoCloseable {
         }
     }
 
-    private void askNext(
+    private void tryNext(
             RepairRequest request,
-            Iterator<String> left,
-            Consumer<RerouteResult> answer,
-            @Nullable Problem last) {
-        ManagedChannel channel = left.hasNext() ? channel(left.next()) : null;
+            Iterator<String> remaining,
+            Consumer<RerouteResult> callback,
+            @Nullable Problem lastProblem) {
+        ManagedChannel channel = remaining.hasNext() ? channel(remaining.next()) : null;
         if (channel == null) {
-            answer.accept(new RerouteResult.Unavailable(last == null ? nobody() : last));
+            callback.accept(
+                    new RerouteResult.Unavailable(
+                            lastProblem == null ? noCoordinator() : lastProblem));
             return;
         }
         RoutesGrpc.newStub(channel)
-                .withDeadlineAfter(time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS)
-                .repair(request, new ReplyObserver(request, left, answer));
+                .withDeadlineAfter(time.stretch(TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
+                .repair(request, new ReplyObserver(request, remaining, callback));
     }
 
     private @Nullable ManagedChannel channel(String coordinator) {
@@ -109,12 +116,12 @@ final class RepairClient implements RouteProvider, AutoCloseable {
         }
     }
 
-    private static Problem nobody() {
+    private static Problem noCoordinator() {
         return Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reached.");
     }
 
     /** An older coordinator drops this flag, and may route over workers that ignore samplers. */
-    private static boolean extendedSampling(SignedTicket signed) {
+    private static boolean hasExtendedSampling(SignedTicket signed) {
         try {
             return Ticket.parseFrom(signed.getTicket()).getExtendedSampling();
         } catch (InvalidProtocolBufferException _) {
@@ -128,68 +135,70 @@ final class RepairClient implements RouteProvider, AutoCloseable {
                 "A coordinator is too old for the samplers of this request; upgrade it.");
     }
 
-    /** What one coordinator says. */
+    /** Handles one coordinator's reply. */
     private final class ReplyObserver implements StreamObserver<RepairReply> {
         private final RepairRequest request;
-        private final Iterator<String> left;
-        private final Consumer<RerouteResult> answer;
-        private final AtomicBoolean said = new AtomicBoolean();
+        private final Iterator<String> remaining;
+        private final Consumer<RerouteResult> callback;
+        private final AtomicBoolean handled = new AtomicBoolean();
 
         ReplyObserver(
-                RepairRequest request, Iterator<String> left, Consumer<RerouteResult> answer) {
+                RepairRequest request,
+                Iterator<String> remaining,
+                Consumer<RerouteResult> callback) {
             this.request = request;
-            this.left = left;
-            this.answer = answer;
+            this.remaining = remaining;
+            this.callback = callback;
         }
 
         @Override
         public void onNext(RepairReply reply) {
-            if (!said.compareAndSet(false, true)) {
+            if (!handled.compareAndSet(false, true)) {
                 return;
             }
             switch (reply.getReplyCase()) {
                 case NEXT -> {
-                    if (extendedSampling(request.getCurrent())
-                            && !extendedSampling(reply.getNext())) {
-                        askNext(request, left, answer, outdatedCoordinator());
+                    if (hasExtendedSampling(request.getCurrent())
+                            && !hasExtendedSampling(reply.getNext())) {
+                        tryNext(request, remaining, callback, outdatedCoordinator());
                     } else {
-                        enter(reply);
+                        admit(reply);
                     }
                 }
                 case REFUSED -> {
                     Problem problem = Wire.fromWire(reply.getRefused());
                     if (reply.getAnotherHead()) {
-                        answer.accept(new RerouteResult.NeedsNewHead(problem));
+                        callback.accept(new RerouteResult.NeedsNewHead(problem));
                     } else {
-                        answer.accept(
+                        callback.accept(
                                 problem.kind().retryable()
                                         ? new RerouteResult.Unavailable(problem)
                                         : new RerouteResult.Rejected(problem));
                     }
                 }
-                case REPLY_NOT_SET -> askNext(request, left, answer, null);
+                case REPLY_NOT_SET -> tryNext(request, remaining, callback, null);
             }
         }
 
-        private void enter(RepairReply reply) {
+        private void admit(RepairReply reply) {
             switch (directory.admitHead(reply.getNext())) {
                 case SessionDirectory.Admitted(SealedTicket ticket) ->
-                        answer.accept(new RerouteResult.Found(ticket));
+                        callback.accept(new RerouteResult.Found(ticket));
                 case SessionDirectory.Denied(SealedTicket _, Problem problem) ->
-                        answer.accept(new RerouteResult.Unavailable(problem));
+                        callback.accept(new RerouteResult.Unavailable(problem));
                 case SessionDirectory.Invalid(Problem problem) ->
-                        answer.accept(new RerouteResult.Unavailable(problem));
+                        callback.accept(new RerouteResult.Unavailable(problem));
             }
         }
 
         @Override
         public void onError(Throwable failure) {
-            if (said.compareAndSet(false, true)) {
+            if (handled.compareAndSet(false, true)) {
                 Status status = Status.fromThrowable(failure);
-                askNext(
+                tryNext(
                         request,
-                        left,
-                        answer,
+                        remaining,
+                        callback,
                         Problem.of(
                                 Problem.Kind.NOT_LEADER,
                                 "A coordinator did not answer (%s).".formatted(status.getCode())));
@@ -198,8 +207,8 @@ final class RepairClient implements RouteProvider, AutoCloseable {
 
         @Override
         public void onCompleted() {
-            if (said.compareAndSet(false, true)) {
-                askNext(request, left, answer, null);
+            if (handled.compareAndSet(false, true)) {
+                tryNext(request, remaining, callback, null);
             }
         }
     }

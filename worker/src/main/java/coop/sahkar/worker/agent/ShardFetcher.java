@@ -22,35 +22,35 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Gets one shard after another onto the disk. Blocks its caller; safe for many threads. */
+/** Downloads shards to disk. Calls block; thread-safe. */
 final class ShardFetcher {
     private static final Logger LOG = LoggerFactory.getLogger(ShardFetcher.class);
 
     private final HostOptions options;
     private final ManifestSource manifests;
     private final ShardStore store;
-    private final Function<List<String>, TunneledSources> ways;
+    private final Function<List<String>, TunneledSources> sourceConnector;
 
-    /** Where manifests come from. */
+    /** Provides model manifests. */
     @FunctionalInterface
     interface ManifestSource {
-        /** The checked manifest of a model. */
-        ModelManifest of(String modelId) throws StoreException, InterruptedException;
+        /** Returns the verified manifest of a model. */
+        ModelManifest get(String modelId) throws StoreException, InterruptedException;
     }
 
-    /** Hears that a shard is on the disk. */
+    /** Notified when a shard is on disk. */
     @FunctionalInterface
     interface FetchListener {
-        void fetched(HostedShard shard, Fetched what);
+        void onFetched(HostedShard shard, Fetched result);
     }
 
     /**
-     * A shard on the disk.
+     * A shard on disk.
      *
-     * @param manifest of its model
-     * @param stored its file, held
-     * @param memoryBytes what it will take in memory
-     * @param chatTemplate how the model wants conversations written; null unless it is a head
+     * @param manifest the model's manifest
+     * @param stored the shard file, pinned until closed
+     * @param memoryBytes memory needed once loaded
+     * @param chatTemplate the model's chat template; null unless the shard is a head
      */
     record Fetched(
             ModelManifest manifest,
@@ -59,32 +59,36 @@ final class ShardFetcher {
             @Nullable ChatTemplate chatTemplate) {}
 
     /**
-     * Joins the parts.
+     * Creates a fetcher.
      *
-     * @param ways opens a way to those of an assignment's sources that can be used
+     * @param sourceConnector connects to the usable sources of an assignment
      */
     ShardFetcher(
             HostOptions options,
             ManifestSource manifests,
             ShardStore store,
-            Function<List<String>, TunneledSources> ways) {
+            Function<List<String>, TunneledSources> sourceConnector) {
         this.options = options;
         this.manifests = manifests;
         this.store = store;
-        this.ways = ways;
+        this.sourceConnector = sourceConnector;
     }
 
-    /** Fetches a shard and says how that went; says nothing when it was cancelled. */
-    void fetch(HostedShard shard, FetchListener done, BiConsumer<HostedShard, String> failed) {
+    /** Fetches a shard and reports the outcome; reports nothing if cancelled. */
+    void fetch(
+            HostedShard shard, FetchListener listener, BiConsumer<HostedShard, String> onFailure) {
         try {
-            ModelManifest manifest = manifests.of(shard.key().modelId());
-            long need =
-                    ModelSizes.of(manifest).memoryBytes(shard.key().span(), shard.wish.kvCells());
-            if (need > options.lentBytes()) {
-                failed.accept(
+            ModelManifest manifest = manifests.get(shard.key().modelId());
+            long neededBytes =
+                    ModelSizes.of(manifest).memoryBytes(shard.key().span(), shard.spec.kvCells());
+            if (neededBytes > options.lentBytes()) {
+                onFailure.accept(
                         shard,
-                        Reconciler.tooLittle(
-                                shard.key(), need, options.lentBytes(), options.lentBytes()));
+                        Reconciler.outOfMemoryMessage(
+                                shard.key(),
+                                neededBytes,
+                                options.lentBytes(),
+                                options.lentBytes()));
                 return;
             }
             FetchProgress progress =
@@ -96,17 +100,19 @@ final class ShardFetcher {
                     obtain(
                             manifest,
                             shard.key().span(),
-                            shard.wish.sources(),
+                            shard.spec.sources(),
                             progress,
                             shard.cancellation);
-            done.fetched(shard, new Fetched(manifest, stored, need, chatTemplate(shard, stored)));
+            listener.onFetched(
+                    shard, new Fetched(manifest, stored, neededBytes, chatTemplate(shard, stored)));
         } catch (StoreException | GgufException e) {
-            failed.accept(shard, String.valueOf(e.getMessage()));
+            onFailure.accept(shard, String.valueOf(e.getMessage()));
         } catch (CancellationException | InterruptedException e) {
-            LOG.debug("fetching {} was given up", shard.key().described());
+            LOG.debug("fetching {} was given up", shard.key().description());
         } catch (RuntimeException | OutOfMemoryError e) {
-            LOG.error("a fault of ours in fetching {}", shard.key().described(), e);
-            failed.accept(shard, "fetching met a fault of ours: " + e + "; see the worker's log");
+            LOG.error("a fault of ours in fetching {}", shard.key().description(), e);
+            onFailure.accept(
+                    shard, "fetching met a fault of ours: " + e + "; see the worker's log");
         }
     }
 
@@ -123,22 +129,22 @@ final class ShardFetcher {
         }
     }
 
-    /** A draft model on the disk; its file is held. */
+    /** A draft model on disk; its file is pinned until closed. */
     record FetchedDraft(StoredFile stored, ModelSizes sizes) {
-        Span blocks() {
+        Span span() {
             return new Span(0, sizes.blockBytes().size());
         }
     }
 
-    /** Fetches a draft model, whole. */
-    FetchedDraft whole(DesiredDraft wish, Cancellation cancellation)
+    /** Fetches all layers of a draft model. */
+    FetchedDraft fetchDraft(DesiredDraft spec, Cancellation cancellation)
             throws StoreException, InterruptedException {
         try {
-            ModelManifest manifest = manifests.of(wish.modelId());
+            ModelManifest manifest = manifests.get(spec.modelId());
             Span all = new Span(0, manifest.blockCount());
             ModelSizes sizes = ModelSizes.of(manifest);
             StoredFile stored =
-                    obtain(manifest, all, wish.sources(), FetchProgress.SILENT, cancellation);
+                    obtain(manifest, all, spec.sources(), FetchProgress.NONE, cancellation);
             return new FetchedDraft(stored, sizes);
         } catch (GgufException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
@@ -148,11 +154,11 @@ final class ShardFetcher {
     private StoredFile obtain(
             ModelManifest manifest,
             Span span,
-            List<String> from,
+            List<String> sourceAddresses,
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
-        try (TunneledSources sources = ways.apply(from)) {
+        try (TunneledSources sources = sourceConnector.apply(sourceAddresses)) {
             return store.obtain(manifest, span, sources.addresses(), progress, cancellation);
         }
     }

@@ -33,14 +33,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Hosts the shards that the pool wants here: carries out what the {@link Reconciler} says, and asks
- * it again after every change. One thread owns all of it; what takes long happens elsewhere and
- * comes back as a change.
+ * Hosts the shards assigned to this worker: applies the {@link Reconciler}'s actions and reconciles
+ * again after every change. All state is confined to one thread; slow work runs elsewhere and posts
+ * its result back.
  */
 final class ShardHost implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ShardHost.class);
     private static final long TICK_MILLIS = 250;
-    private static final List<ChatTurn> HELLO = List.of(new ChatTurn("user", "Hello"));
+    private static final List<ChatTurn> WARM_UP_CHAT = List.of(new ChatTurn("user", "Hello"));
 
     private final HostOptions options;
     private final HostPorts ports;
@@ -50,15 +50,15 @@ final class ShardHost implements AutoCloseable {
     private final RandomGenerator random;
     private final Map<ShardKey, HostedShard> hosted = new TreeMap<>();
     private final Map<ShardKey, Integer> failures = new HashMap<>();
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService executor;
 
-    private DesiredState desired = DesiredState.NOTHING;
+    private DesiredState desired = DesiredState.EMPTY;
     private final CountDownLatch empty = new CountDownLatch(1);
     private volatile boolean leaving;
     private volatile long generation;
     private volatile List<HostedShard> snapshot = List.of();
 
-    /** Prepares a host; {@link #start} sets it to work. */
+    /** Creates a host; call {@link #start} to run it. */
     ShardHost(
             HostOptions options,
             HostPorts ports,
@@ -70,7 +70,7 @@ final class ShardHost implements AutoCloseable {
         this.fetcher = fetcher;
         this.time = time;
         this.random = random;
-        this.thread = time.newScheduler("shard-host");
+        this.executor = time.newScheduler("shard-host");
         this.drafts =
                 new DraftHost(
                         options,
@@ -86,35 +86,35 @@ final class ShardHost implements AutoCloseable {
 
     void start() {
         var _ =
-                thread.scheduleWithFixedDelay(
+                executor.scheduleWithFixedDelay(
                         this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
-    /** What the pool wants here from now on, unless something newer is known. */
+    /** Sets the desired shards, unless a newer placement generation is already known. */
     void assign(DesiredState next) {
         post(() -> {
             if (next.generation() < desired.generation()) {
                 LOG.debug("an assignment of generation {} is old", next.generation());
             }
-            desired = desired.or(next);
+            desired = desired.newest(next);
             generation = desired.generation();
             reconcile();
         });
     }
 
-    /** Newest placement generation it has seen. */
+    /** Returns the newest placement generation seen. */
     long generation() {
         return generation;
     }
 
-    /** Every shard as it is now. */
+    /** Returns the current status of every shard. */
     List<ShardStatus> shards() {
         return snapshot.stream().map(HostedShard::status).toList();
     }
 
     private void post(Runnable change) {
-        if (!thread.isShutdown()) {
-            thread.execute(() -> {
+        if (!executor.isShutdown()) {
+            executor.execute(() -> {
                 try {
                     change.run();
                 } catch (RuntimeException e) {
@@ -127,18 +127,18 @@ final class ShardHost implements AutoCloseable {
     private void tick() {
         try {
             long now = time.monotonicMillis();
-            boolean ended = drafts.due();
+            boolean needsReconcile = drafts.isRetryDue();
             for (HostedShard shard : hosted.values()) {
                 StageEngine engine = shard.engine;
                 if (shard.phase == ShardPhase.DRAINING
                         && engine != null
                         && (engine.stats().sessions() == 0 || now >= shard.drainUntilMillis)) {
                     shard.phase = ShardPhase.DRAINED;
-                    ended = true;
+                    needsReconcile = true;
                 }
-                ended |= shard.phase == ShardPhase.FAILED && now >= shard.retryAtMillis;
+                needsReconcile |= shard.phase == ShardPhase.FAILED && now >= shard.retryAtMillis;
             }
-            if (ended) {
+            if (needsReconcile) {
                 reconcile();
             }
         } catch (RuntimeException e) {
@@ -154,81 +154,82 @@ final class ShardHost implements AutoCloseable {
         do {
             List<ObservedShard> observed =
                     hosted.values().stream().map(HostedShard::observed).toList();
-            DesiredState wanted = leaving ? served(desired) : desired;
+            DesiredState wanted = leaving ? onlyServing(desired) : desired;
             actions =
                     Reconciler.next(wanted, observed, options.lentBytes(), time.monotonicMillis());
-            actions.forEach(this::carryOut);
+            actions.forEach(this::apply);
             rounds++;
         } while (!actions.isEmpty() && rounds < 2);
-        drafts.look(desired, hosted.values());
-        spare();
+        drafts.reconcile(desired, hosted.values());
+        distributeSpareMemory();
         snapshot = List.copyOf(hosted.values());
         if (leaving && hosted.isEmpty()) {
             empty.countDown();
         }
-        ports.changed().run();
+        ports.onChange().run();
     }
 
-    /** What is lent and not needed of the machine's memory keeps the beginnings of chats. */
-    private void spare() {
+    /** Divides unused lent host memory among the engines' prefix caches. */
+    private void distributeSpareMemory() {
         List<StageEngine> engines =
                 hosted.values().stream()
                         .map(shard -> shard.engine)
                         .filter(Objects::nonNull)
                         .toList();
-        long spare = Math.min(drafts.spareBytes(hosted.values()), options.machineBytes());
+        long spare = Math.min(drafts.spareBytes(hosted.values()), options.hostBytes());
         long bytes = spare / Math.max(1, engines.size());
-        engines.forEach(engine -> engine.spare(bytes));
+        engines.forEach(engine -> engine.setSpareBytes(bytes));
     }
 
-    /** One that leaves begins nothing any more. */
-    private DesiredState served(DesiredState all) {
+    /** Keeps only the shards that are already serving: a leaving worker starts no new ones. */
+    private DesiredState onlyServing(DesiredState all) {
         return new DesiredState(
                 all.generation(),
                 all.shards().stream()
                         .filter(shard -> {
-                            HostedShard here = hosted.get(shard.key());
-                            return here != null && here.phase == ShardPhase.SERVING;
+                            HostedShard local = hosted.get(shard.key());
+                            return local != null && local.phase == ShardPhase.SERVING;
                         })
                         .toList());
     }
 
-    private void carryOut(Action action) {
+    private void apply(Action action) {
         switch (action) {
-            case Action.Fetch(DesiredShard wish) -> fetch(wish);
+            case Action.Fetch(DesiredShard spec) -> fetch(spec);
             case Action.Load(ShardKey key) -> ifHosted(key, this::load);
             case Action.Serve(ShardKey key) -> ifHosted(key, this::serve);
             case Action.Drain(ShardKey key) -> ifHosted(key, this::drain);
             case Action.Drop(ShardKey key) -> ifHosted(key, this::drop);
-            case Action.Fail(ShardKey key, String why) -> ifHosted(key, shard -> fail(shard, why));
+            case Action.Fail(ShardKey key, String reason) ->
+                    ifHosted(key, shard -> fail(shard, reason));
         }
     }
 
-    private void ifHosted(ShardKey key, Consumer<HostedShard> what) {
+    private void ifHosted(ShardKey key, Consumer<HostedShard> action) {
         HostedShard shard = hosted.get(key);
         if (shard != null) {
-            what.accept(shard);
+            action.accept(shard);
         }
     }
 
-    private void fetch(DesiredShard wish) {
-        HostedShard shard = new HostedShard(wish);
-        hosted.put(wish.key(), shard);
-        LOG.info("fetching {}", wish.key().described());
+    private void fetch(DesiredShard spec) {
+        HostedShard shard = new HostedShard(spec);
+        hosted.put(spec.key(), shard);
+        LOG.info("fetching {}", spec.key().description());
         Thread.ofVirtual()
-                .name("fetch-" + wish.key().span())
-                .start(() -> fetcher.fetch(shard, this::fetched, this::failedLater));
+                .name("fetch-" + spec.key().span())
+                .start(() -> fetcher.fetch(shard, this::onFetched, this::postFailure));
     }
 
-    /** From the fetching thread: the file is here. */
-    private void fetched(HostedShard shard, ShardFetcher.Fetched what) {
+    /** Called on the fetch thread when the file is on disk. */
+    private void onFetched(HostedShard shard, ShardFetcher.Fetched result) {
         post(() -> {
-            StoredFile stored = what.stored();
-            shard.manifest = what.manifest();
+            StoredFile stored = result.stored();
+            shard.manifest = result.manifest();
             shard.stored = stored;
-            shard.memoryBytes = what.memoryBytes();
-            shard.chatTemplate = what.chatTemplate();
-            if (!current(shard)) {
+            shard.memoryBytes = result.memoryBytes();
+            shard.chatTemplate = result.chatTemplate();
+            if (!isCurrent(shard)) {
                 stored.close();
                 return;
             }
@@ -237,26 +238,26 @@ final class ShardHost implements AutoCloseable {
         });
     }
 
-    private void failedLater(HostedShard shard, String why) {
+    private void postFailure(HostedShard shard, String reason) {
         post(() -> {
-            if (current(shard)) {
-                fail(shard, why);
+            if (isCurrent(shard)) {
+                fail(shard, reason);
                 reconcile();
             }
         });
     }
 
-    private boolean current(HostedShard shard) {
+    private boolean isCurrent(HostedShard shard) {
         return hosted.get(shard.key()) == shard && !shard.closing;
     }
 
-    private void fail(HostedShard shard, String why) {
+    private void fail(HostedShard shard, String reason) {
         int count = failures.merge(shard.key(), 1, Integer::sum);
-        leaveTheRing(shard);
+        unregister(shard);
         shard.phase = ShardPhase.FAILED;
-        shard.failure = why;
+        shard.failure = reason;
         shard.retryAtMillis = time.monotonicMillis() + options.retry().millis(count, random);
-        LOG.info("{}: {}; it is tried again", shard.key().described(), why);
+        LOG.info("{}: {}; it is tried again", shard.key().description(), reason);
         Thread.ofVirtual().name("release").start(shard::release);
     }
 
@@ -269,41 +270,41 @@ final class ShardHost implements AutoCloseable {
         shard.phase = ShardPhase.LOADING;
         StageEngine engine =
                 new StageEngine(
-                        shard.key().described(),
+                        shard.key().description(),
                         () -> open(shard, stored, manifest),
                         ports.links(),
                         EngineLimits.DEFAULT,
                         ports.logs(),
                         BatchPolicy.DEFAULT,
-                        (state, why) -> post(() -> engineChanged(shard, state, why)),
+                        (state, reason) -> post(() -> onEngineStateChanged(shard, state, reason)),
                         ports.rerouting(),
                         time);
         shard.engine = engine;
         engine.launch();
     }
 
-    /** On the engine's thread. */
+    /** Runs on the engine's thread. */
     private LoadedStage open(HostedShard shard, StoredFile stored, ModelManifest manifest)
             throws StageException {
-        int kvCells = shard.wish.kvCells();
+        int kvCells = shard.spec.kvCells();
         try {
-            int sequences = ModelSizes.sequences(manifest, kvCells);
+            int sequences = ModelSizes.maxSequences(manifest, kvCells);
             StageLoader.Loaded loaded =
                     ports.loader()
                             .load(
                                     stored.path(),
                                     shard.key().span(),
                                     manifest.blockCount(),
-                                    options.stage(kvCells, sequences));
-            shard.loaded.are(loaded);
+                                    options.stageOptions(kvCells, sequences));
+            shard.weights.set(loaded);
             return loaded.stage();
         } catch (GgufException e) {
             throw new StageException(String.valueOf(e.getMessage()), e);
         }
     }
 
-    private void engineChanged(HostedShard shard, EngineState state, String why) {
-        if (!current(shard)) {
+    private void onEngineStateChanged(HostedShard shard, EngineState state, String reason) {
+        if (!isCurrent(shard)) {
             return;
         }
         switch (state) {
@@ -317,7 +318,7 @@ final class ShardHost implements AutoCloseable {
                 }
             }
             case FAILED -> {
-                fail(shard, why);
+                fail(shard, reason);
                 reconcile();
             }
             case STOPPED -> {
@@ -328,7 +329,7 @@ final class ShardHost implements AutoCloseable {
     }
 
     private void serve(HostedShard shard) {
-        StageLoader.Loaded loaded = shard.loaded.get();
+        StageLoader.Loaded loaded = shard.weights.get();
         StageEngine engine = shard.engine;
         ModelManifest manifest = shard.manifest;
         if (loaded == null || engine == null || manifest == null) {
@@ -338,9 +339,12 @@ final class ShardHost implements AutoCloseable {
         ports.directory().register(shard.key().modelId(), shape, engine);
         ChatTemplate template = shard.chatTemplate;
         Vocabulary vocabulary = loaded.stage().vocabulary();
-        if (shape.head() && vocabulary != null && template != null) {
-            // The first rendering loads code: the reader of a lost head is not to wait for that.
-            var _ = template.render(HELLO, true, LocalDateTime.ofEpochSecond(0, 0, ZoneOffset.UTC));
+        if (shape.isHead() && vocabulary != null && template != null) {
+            // Warm up: the first render loads classes, which would stall a client whose head fails
+            // over to this worker.
+            var _ =
+                    template.render(
+                            WARM_UP_CHAT, true, LocalDateTime.ofEpochSecond(0, 0, ZoneOffset.UTC));
             int context = Math.min(manifest.contextLength(), shape.kvCells());
             ports.heads()
                     .register(
@@ -354,7 +358,7 @@ final class ShardHost implements AutoCloseable {
         }
         failures.remove(shard.key());
         shard.phase = ShardPhase.SERVING;
-        LOG.info("serving {}", shard.key().described());
+        LOG.info("serving {}", shard.key().description());
     }
 
     private void drain(HostedShard shard) {
@@ -368,7 +372,7 @@ final class ShardHost implements AutoCloseable {
         shard.drainUntilMillis =
                 leaving ? Long.MAX_VALUE : time.monotonicMillis() + options.drainMillis();
         shard.phase = ShardPhase.DRAINING;
-        LOG.info("giving up {}", shard.key().described());
+        LOG.info("giving up {}", shard.key().description());
     }
 
     private void drop(HostedShard shard) {
@@ -381,7 +385,7 @@ final class ShardHost implements AutoCloseable {
             return;
         }
         shard.closing = true;
-        leaveTheRing(shard);
+        unregister(shard);
         Thread.ofVirtual()
                 .name("release")
                 .start(() -> {
@@ -393,7 +397,7 @@ final class ShardHost implements AutoCloseable {
                 });
     }
 
-    private void leaveTheRing(HostedShard shard) {
+    private void unregister(HostedShard shard) {
         if (shard.engine == null) {
             return;
         }
@@ -404,9 +408,9 @@ final class ShardHost implements AutoCloseable {
     }
 
     /**
-     * Begins nothing any more, has the sessions that run led to other workers where there are any,
-     * and serves on only what the pool wants here still. What it wants no more takes no sessions,
-     * and ends with the last.
+     * Starts a graceful shutdown: starts no new shards, migrates running sessions to other workers
+     * where possible, and keeps serving only shards that are still assigned. Unassigned shards
+     * reject new sessions and unload after their last one.
      */
     void leave() {
         post(() -> {
@@ -421,38 +425,39 @@ final class ShardHost implements AutoCloseable {
         });
     }
 
-    /** Whatever the pool wants from here on: it has to do without. */
-    void letGo() {
+    /** Unassigns all shards and ignores later assignments from the pool. */
+    void unassignAll() {
         assign(new DesiredState(Long.MAX_VALUE, List.of()));
     }
 
-    /** What one that leaves serves on for now. */
-    List<ShardKey> kept() {
+    /** Returns the shards that a leaving worker still serves. */
+    List<ShardKey> servingShards() {
         return shards().stream()
                 .filter(shard -> shard.phase() == ShardPhase.SERVING)
                 .map(ShardStatus::key)
                 .toList();
     }
 
-    /** Waits until one that leaves has nothing any more; false if that takes longer. */
+    /** Waits until a leaving worker hosts no shards; false on timeout. */
     boolean awaitEmpty(long millis) throws InterruptedException {
         return empty.await(millis, TimeUnit.MILLISECONDS);
     }
 
-    /** Gives everything up; sessions that run fail with a sentence. */
+    /** Unloads all shards; running sessions fail with an error message. */
     @Override
     public void close() {
         List<HostedShard> all = new ArrayList<>();
         post(() -> {
-            hosted.values().forEach(this::leaveTheRing);
+            hosted.values().forEach(this::unregister);
             all.addAll(hosted.values());
             hosted.clear();
             snapshot = List.of();
         });
-        thread.shutdown();
+        executor.shutdown();
         try {
-            if (!thread.awaitTermination(
-                    time.stretch(EngineLimits.DEFAULT.closeMillis()), TimeUnit.MILLISECONDS)) {
+            if (!executor.awaitTermination(
+                    time.stretch(EngineLimits.DEFAULT.closeTimeoutMillis()),
+                    TimeUnit.MILLISECONDS)) {
                 LOG.warn("hosting shards does not end");
             }
         } catch (InterruptedException e) {

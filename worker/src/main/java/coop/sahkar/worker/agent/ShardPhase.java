@@ -1,21 +1,21 @@
 package coop.sahkar.worker.agent;
 
-/** How far a shard is on this worker. */
+/** The lifecycle phase of a shard on this worker. */
 public enum ShardPhase {
-    /** Its tensors are being fetched and checked. */
+    /** Tensors are being downloaded and verified. */
     FETCHING,
-    /** Its file is complete; it waits for memory, or to be loaded. */
+    /** The file is complete; waiting for memory or to be loaded. */
     FETCHED,
-    /** llama.cpp is loading it. */
+    /** Being loaded by llama.cpp. */
     LOADING,
-    /** It is in memory; the ring does not know it yet. */
+    /** In memory, but not yet registered for sessions. */
     LOADED,
-    /** It takes sessions. */
+    /** Accepting sessions. */
     SERVING,
-    /** It takes no new sessions; the last ones may end. */
+    /** Rejecting new sessions while running ones finish. */
     DRAINING,
-    /** Its last session has ended, or waited long enough. */
+    /** The last session has ended, or the drain timeout has expired. */
     DRAINED,
-    /** It could not be fetched or loaded, or broke down; it holds no memory. */
+    /** Fetching or loading failed, or the stage crashed; holds no memory. */
     FAILED
 }

@@ -8,16 +8,16 @@ import coop.sahkar.worker.store.ShardKey;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A shard on this worker, for reports and for people.
+ * The status of a shard, for reports to coordinators and for display.
  *
- * @param key model and blocks
- * @param phase how far it is
- * @param bytesDone bytes that are here and checked
- * @param bytesTotal bytes there will be; 0 while that is not known
- * @param failure why it failed, in a sentence; empty otherwise
- * @param stats how it fares; null unless it is in memory
- * @param draftModel id of the draft model that guesses for it; empty: none does
- * @param draftProblem why the one that is wanted does not, in a sentence; empty otherwise
+ * @param key model and span
+ * @param phase lifecycle phase
+ * @param bytesDone bytes downloaded and verified
+ * @param bytesTotal total bytes; 0 while unknown
+ * @param failure error message; empty unless the shard failed
+ * @param stats stage statistics; null unless the shard is in memory
+ * @param draftModel id of the running draft model; empty if there is none
+ * @param draftProblem why the assigned draft model is not running; empty otherwise
  */
 public record ShardStatus(
         ShardKey key,
@@ -29,7 +29,7 @@ public record ShardStatus(
         String draftModel,
         String draftProblem) {
 
-    ShardReport report() {
+    ShardReport toReport() {
         ShardReport.Builder report =
                 ShardReport.newBuilder()
                         .setModelId(key.modelId())
@@ -47,15 +47,15 @@ public record ShardStatus(
                     .setQueuedRows(stats.queuedRows())
                     .setDecodeMicros(stats.decodeMicros())
                     .setRowsComputed(stats.rowsComputed())
-                    .setLoneDecodeMicros(stats.loneDecodeMicros())
-                    .setLoneTokenMicros(stats.loneTokenMicros())
-                    .setLoneOutsideMicros(stats.loneOutsideMicros())
+                    .setLoneDecodeMicros(stats.soloDecodeMicros())
+                    .setLoneTokenMicros(stats.soloRoundTripMicros())
+                    .setLoneOutsideMicros(stats.soloOverheadMicros())
                     .setInnerHopMicros(stats.hopMicrosP50())
                     .setRepairs(stats.repairs())
                     .setReopened(stats.reopened())
-                    .setRowsAgain(stats.rowsAgain())
-                    .setResting(stats.resting())
-                    .setRestingCells(stats.restingCells())
+                    .setRowsAgain(stats.rowsRecomputed())
+                    .setResting(stats.cachedSessions())
+                    .setRestingCells(stats.cachedCells())
                     .setRowsReused(stats.rowsReused());
         }
         return report.build();

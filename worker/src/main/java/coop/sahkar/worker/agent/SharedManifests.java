@@ -9,34 +9,35 @@ import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * One manifest for all shards of a model, for as long as any holds it. The largest takes 20 MB of
- * the heap, and three times that while it is read; so one is read at a time.
+ * Shares one manifest instance among all shards of a model while any of them references it. The
+ * largest manifest takes 20 MB of heap, and three times that while being parsed, so only one is
+ * read at a time.
  */
 final class SharedManifests implements ShardFetcher.ManifestSource {
-    private final ShardFetcher.ManifestSource pool;
-    private final Lock reading = new ReentrantLock();
-    private final Map<String, WeakReference<ModelManifest>> held = new HashMap<>();
+    private final ShardFetcher.ManifestSource delegate;
+    private final Lock readLock = new ReentrantLock();
+    private final Map<String, WeakReference<ModelManifest>> cache = new HashMap<>();
 
-    SharedManifests(ShardFetcher.ManifestSource pool) {
-        this.pool = pool;
+    SharedManifests(ShardFetcher.ManifestSource delegate) {
+        this.delegate = delegate;
     }
 
     @Override
-    public ModelManifest of(String modelId) throws StoreException, InterruptedException {
-        reading.lockInterruptibly();
+    public ModelManifest get(String modelId) throws StoreException, InterruptedException {
+        readLock.lockInterruptibly();
         try {
-            // Asked for each time: a model that is published anew may be cut otherwise.
-            ModelManifest read = pool.of(modelId);
-            held.values().removeIf(one -> one.refersTo(null));
-            WeakReference<ModelManifest> known = held.get(modelId);
-            ModelManifest same = known == null ? null : known.get();
-            if (same != null && same.equals(read)) {
-                return same;
+            // Always fetch: a republished model may be split differently.
+            ModelManifest fetched = delegate.get(modelId);
+            cache.values().removeIf(reference -> reference.refersTo(null));
+            WeakReference<ModelManifest> cachedRef = cache.get(modelId);
+            ModelManifest cached = cachedRef == null ? null : cachedRef.get();
+            if (cached != null && cached.equals(fetched)) {
+                return cached;
             }
-            held.put(modelId, new WeakReference<>(read));
-            return read;
+            cache.put(modelId, new WeakReference<>(fetched));
+            return fetched;
         } finally {
-            reading.unlock();
+            readLock.unlock();
         }
     }
 }

@@ -21,20 +21,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Measures how many weight bytes this machine passes per second when it decodes one token at a
- * time: that, and the bytes of a span, tell how long a stage takes. Measured once for each library
- * and number of threads, and remembered.
+ * Measures single-token decode speed in weight bytes per second; together with a span's size, this
+ * predicts a stage's latency. The result is cached on disk per llama.cpp release and thread count.
  */
 final class SpeedProbe {
     private static final Logger LOG = LoggerFactory.getLogger(SpeedProbe.class);
-    private static final int CONTEXT = 256;
+    private static final int CONTEXT_LENGTH = 256;
     private static final int WARM_UP_TOKENS = 3;
     private static final int MAX_TOKENS = 200;
     private static final long MEASURE_NANOS = TimeUnit.MILLISECONDS.toNanos(300);
 
-    /**
-     * Large enough that its weights do not stay in the processor's caches, small enough to make.
-     */
+    /** Too large for the CPU caches, yet quick to generate. */
     private static final RandomModel MODEL =
             new RandomModel(
                     Architecture.LLAMA,
@@ -45,7 +42,7 @@ final class SpeedProbe {
                     64,
                     5632,
                     512,
-                    CONTEXT,
+                    CONTEXT_LENGTH,
                     0,
                     0,
                     TensorType.Q4_0,
@@ -54,54 +51,57 @@ final class SpeedProbe {
 
     private final LlamaLibrary library;
     private final int threads;
-    private final Path data;
-    private final int cardLayers;
+    private final Path dataDir;
+    private final int gpuLayers;
 
     /**
-     * @param cardLayers how many layers go to a graphics card
+     * Creates a probe.
+     *
+     * @param gpuLayers number of layers to offload to the GPU
      */
-    SpeedProbe(LlamaLibrary library, int threads, Path data, int cardLayers) {
+    SpeedProbe(LlamaLibrary library, int threads, Path dataDir, int gpuLayers) {
         this.library = library;
         this.threads = threads;
-        this.data = data;
-        this.cardLayers = cardLayers;
+        this.dataDir = dataDir;
+        this.gpuLayers = gpuLayers;
     }
 
     /**
-     * The speed, measured now or earlier.
+     * Returns the cached speed, measuring it if necessary.
      *
      * @throws StageException if the library cannot decode at all
      */
     long bytesPerSecond() throws StageException, IOException {
-        Path memo = data.resolve(cardLayers == 0 ? "speed" : "card-speed");
-        String title = library.release() + " " + threads + " ";
-        if (Files.exists(memo)) {
-            String text = Files.readString(memo).strip();
-            if (text.startsWith(title) && text.substring(title.length()).matches("[0-9]{1,18}")) {
-                return Long.parseLong(text.substring(title.length()));
+        Path cacheFile = dataDir.resolve(gpuLayers == 0 ? "speed" : "card-speed");
+        String cacheKey = library.release() + " " + threads + " ";
+        if (Files.exists(cacheFile)) {
+            String text = Files.readString(cacheFile).strip();
+            if (text.startsWith(cacheKey)
+                    && text.substring(cacheKey.length()).matches("[0-9]{1,18}")) {
+                return Long.parseLong(text.substring(cacheKey.length()));
             }
         }
         long speed = measure();
-        Path fresh = data.resolve("speed.new");
-        Files.writeString(fresh, title + speed + "\n");
-        Files.move(fresh, memo, StandardCopyOption.REPLACE_EXISTING);
+        Path temp = dataDir.resolve("speed.new");
+        Files.writeString(temp, cacheKey + speed + "\n");
+        Files.move(temp, cacheFile, StandardCopyOption.REPLACE_EXISTING);
         return speed;
     }
 
     private long measure() throws StageException, IOException {
-        long began = Time.system().nanoTime();
-        Path file = data.resolve("speed-probe.gguf");
+        long startNanos = Time.system().nanoTime();
+        Path file = dataDir.resolve("speed-probe.gguf");
         try {
             MODEL.write(file, ProgressListener.NONE);
             StageOptions options =
-                    new StageOptions(threads, CONTEXT, 1, 1, StageOptions.KvType.F16);
-            try (LlamaModel model = LlamaModel.load(library, file, cardLayers);
-                    LlamaStage stage = model.openWhole(options)) {
+                    new StageOptions(threads, CONTEXT_LENGTH, 1, 1, StageOptions.KvType.F16);
+            try (LlamaModel model = LlamaModel.load(library, file, gpuLayers);
+                    LlamaStage stage = model.openUnsplit(options)) {
                 long speed = decode(stage, Files.size(file));
                 LOG.debug(
                         "decodes {} MB/s, measured in {} ms",
                         speed / 1_000_000,
-                        TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - began));
+                        TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - startNanos));
                 return speed;
             }
         } finally {
@@ -114,25 +114,25 @@ final class SpeedProbe {
             BatchInput rows = new BatchInput(arena, 1, stage.shape().width());
             int position = 0;
             for (; position < WARM_UP_TOKENS; position++) {
-                token(stage, rows, position);
+                decodeToken(stage, rows, position);
             }
-            long began = Time.system().nanoTime();
+            long startNanos = Time.system().nanoTime();
             long nanos = 0;
-            int counted = 0;
-            while (nanos < MEASURE_NANOS && counted < MAX_TOKENS) {
-                token(stage, rows, position + counted);
-                counted++;
-                nanos = Time.system().nanoTime() - began;
+            int decoded = 0;
+            while (nanos < MEASURE_NANOS && decoded < MAX_TOKENS) {
+                decodeToken(stage, rows, position + decoded);
+                decoded++;
+                nanos = Time.system().nanoTime() - startNanos;
             }
             return (long)
-                    ((double) bytes * counted * TimeUnit.SECONDS.toNanos(1) / Math.max(1, nanos));
+                    ((double) bytes * decoded * TimeUnit.SECONDS.toNanos(1) / Math.max(1, nanos));
         }
     }
 
-    private static void token(LlamaStage stage, BatchInput rows, int position)
+    private static void decodeToken(LlamaStage stage, BatchInput rows, int position)
             throws StageException {
         rows.clear();
-        rows.add(position % stage.shape().vocabulary(), position, 0, true);
+        rows.add(position % stage.shape().vocabularySize(), position, 0, true);
         stage.compute(rows);
     }
 }

@@ -6,14 +6,14 @@ import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.llama.StageOptions;
 import java.nio.file.Path;
 
-/** Loads shards from their files. llama.cpp in a worker, something smaller in tests. */
+/** Loads shards from files. Implemented with llama.cpp in production and with fakes in tests. */
 @FunctionalInterface
 public interface StageLoader {
-    /** A loaded shard and what must be closed after its stage. */
+    /** A loaded shard; close it after its stage. */
     interface Loaded extends AutoCloseable {
         LoadedStage stage();
 
-        /** Frees the weights. The stage is closed already; its vocabulary ends with this. */
+        /** Frees the weights and invalidates the vocabulary. The stage must already be closed. */
         @Override
         void close();
     }
@@ -21,9 +21,9 @@ public interface StageLoader {
     /**
      * Loads a shard. Called on the thread that will own the stage.
      *
-     * @param file the shard
-     * @param blockCount blocks of the whole model
-     * @throws StageException in a sentence, if it cannot be loaded
+     * @param file the shard file
+     * @param blockCount number of layers in the whole model
+     * @throws StageException with a user-facing message if loading fails
      */
     Loaded load(Path file, Span span, int blockCount, StageOptions options) throws StageException;
 }

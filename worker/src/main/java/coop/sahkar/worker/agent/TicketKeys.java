@@ -13,8 +13,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The keys that sign session tickets, as the coordinators name them. A key stays known while any
- * attached coordinator names it. Safe for use by many threads.
+ * The public keys that verify session tickets, as announced by the coordinators. A key stays valid
+ * while any attached coordinator announces it. Thread-safe.
  */
 final class TicketKeys implements Function<String, @Nullable PublicKey> {
     private static final Logger LOG = LoggerFactory.getLogger(TicketKeys.class);
@@ -22,7 +22,7 @@ final class TicketKeys implements Function<String, @Nullable PublicKey> {
 
     private final Map<String, Map<String, PublicKey>> byCoordinator = new ConcurrentHashMap<>();
 
-    /** Takes the keys that a coordinator says are valid, in place of those it said before. */
+    /** Replaces the keys announced by one coordinator. */
     void replace(String coordinator, List<TicketKey> wire) {
         Map<String, PublicKey> keys = new LinkedHashMap<>();
         for (TicketKey key : wire.subList(0, Math.min(MAX_KEYS, wire.size()))) {

@@ -18,16 +18,16 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The worker's certificate: got with a token, kept in the data folder, renewed in time. Without one
- * the worker speaks in the open.
+ * The worker's TLS certificate: obtained with a join token, stored in the data directory and
+ * renewed before it expires. Without one, the worker uses plaintext.
  */
 final class WorkerCertificate implements AutoCloseable {
-    private static final int MOST_COORDINATORS = 32;
+    private static final int MAX_COORDINATORS = 32;
 
     private final NodeFolder folder;
     private final @Nullable NodeTls tls;
     private final Time time;
-    private final LinkedHashMap<String, List<Long>> said = new LinkedHashMap<>();
+    private final LinkedHashMap<String, List<Long>> revokedByCoordinator = new LinkedHashMap<>();
     private @Nullable Renewal renewal;
 
     private WorkerCertificate(NodeFolder folder, @Nullable NodeTls tls, Time time) {
@@ -37,16 +37,16 @@ final class WorkerCertificate implements AutoCloseable {
     }
 
     /**
-     * Reads it, or joins for it.
+     * Loads the certificate, or joins with the token to obtain one.
      *
-     * @throws WorkerException in a sentence, if it is another's or cannot be had
+     * @throws WorkerException if it belongs to another node or cannot be obtained
      */
     static WorkerCertificate open(WorkerOptions options, String workerId, Time time)
             throws WorkerException {
         NodeFolder folder = NodeFolder.in(options.data());
         try {
             Credentials credentials = folder.credentials().orElse(null);
-            JoinToken token = options.joining();
+            JoinToken token = options.joinToken();
             boolean joined =
                     token != null && credentials != null && token.isFor(credentials.authority());
             if (token != null && !joined) {
@@ -72,32 +72,33 @@ final class WorkerCertificate implements AutoCloseable {
         }
     }
 
-    /** How the worker speaks with others. */
+    /** Mutual TLS if there is a certificate, otherwise plaintext. */
     Transport transport() {
         return tls == null ? Transport.OPEN : Transport.of(tls);
     }
 
-    /** Sees that it stays in time. */
-    void keep(Supplier<List<String>> coordinators) {
-        NodeTls own = tls;
-        if (own != null) {
+    void startRenewal(Supplier<List<String>> coordinators) {
+        NodeTls nodeTls = tls;
+        if (nodeTls != null) {
             renewal =
-                    Renewal.start(own, Renewal.from(new Joining(folder, time), coordinators), time);
+                    Renewal.start(
+                            nodeTls, Renewal.from(new Joining(folder, time), coordinators), time);
         }
     }
 
     /**
-     * A coordinator says whose certificates count no more. One that is behind with the log takes
-     * nothing back that another has said.
+     * Stores a coordinator's revocation list. The union of all lists applies, so that a lagging
+     * coordinator cannot undo a revocation.
      */
-    synchronized void revoked(String coordinator, Revocations revocations) {
+    synchronized void updateRevocations(String coordinator, Revocations revocations) {
         if (tls != null) {
-            said.remove(coordinator);
-            said.put(coordinator, revocations.getEnrolmentsList());
-            if (said.size() > MOST_COORDINATORS) {
-                said.pollFirstEntry();
+            revokedByCoordinator.remove(coordinator);
+            revokedByCoordinator.put(coordinator, revocations.getEnrolmentsList());
+            if (revokedByCoordinator.size() > MAX_COORDINATORS) {
+                revokedByCoordinator.pollFirstEntry();
             }
-            tls.revocations().replace(said.values().stream().flatMap(List::stream).toList());
+            tls.revocations()
+                    .replace(revokedByCoordinator.values().stream().flatMap(List::stream).toList());
         }
     }
 

@@ -4,17 +4,17 @@ import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.v1.WorkerHello;
 
 /**
- * What a worker says of itself.
+ * The identity and capabilities that a worker announces to coordinators.
  *
- * @param workerId its id
- * @param endpoint where other workers reach it, host:port
- * @param software version of this program
- * @param library the llama.cpp it runs
- * @param memoryBytes memory the donor lends
- * @param decodeBytesPerSecond weight bytes it passes per second when it decodes
- * @param threads threads it computes with
- * @param relaying when it is reached through coordinators
- * @param owner account of the ledger that it earns for; empty: one of its own
+ * @param workerId the worker's id
+ * @param endpoint the address that other workers connect to, {@code host:port}
+ * @param software this program's version
+ * @param library the llama.cpp release
+ * @param memoryBytes the memory that the donor lends
+ * @param decodeBytesPerSecond the decode speed, in weight bytes per second
+ * @param threads the number of compute threads
+ * @param relayMode whether connections are relayed through coordinators
+ * @param owner the ledger account that receives the earnings; empty for the worker's own account
  */
 public record WorkerDescriptor(
         String workerId,
@@ -24,7 +24,7 @@ public record WorkerDescriptor(
         long memoryBytes,
         long decodeBytesPerSecond,
         int threads,
-        RelayMode relaying,
+        RelayMode relayMode,
         String owner) {
 
     WorkerHello hello() {
@@ -37,7 +37,7 @@ public record WorkerDescriptor(
                 .setMemoryBytes(memoryBytes)
                 .setDecodeBytesPerSecond(decodeBytesPerSecond)
                 .setThreads(threads)
-                .setRelay(relaying.toWire())
+                .setRelay(relayMode.toWire())
                 .setOwner(owner)
                 .setSeveralStages(true)
                 .setExtendedSampling(true)

@@ -7,23 +7,28 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /**
- * How a worker leaves. The coordinators, who have been told, place elsewhere what only it serves;
- * so long it serves on as if nothing were. Whatever they want of it no more hands its sessions
- * over. Where they take too long, or none is there, it is handed over all the same.
+ * Drains a worker for a graceful shutdown. The worker keeps serving while the coordinators place
+ * replacements for the shards that only it serves. Each shard migrates its sessions once it is
+ * unassigned. If the coordinators take too long or are unreachable, the sessions are migrated
+ * anyway.
  */
 final class WorkerDrain {
-    /** Of the time there is, what is kept for handing over what the pool has not let go of. */
-    static final long HANDING_OVER_MILLIS = 10_000;
+    /**
+     * The end of the timeout is reserved for migrating sessions off shards that are still assigned.
+     */
+    static final long MIGRATION_RESERVE_MILLIS = 10_000;
 
-    private static final long LOOK_MILLIS = 100;
+    private static final long POLL_MILLIS = 100;
 
     private final ShardHost host;
     private final BooleanSupplier attached;
     private final Time time;
-    private volatile boolean hurried;
+    private volatile boolean aborted;
 
     /**
-     * @param attached whether any coordinator is there
+     * Prepares the drain.
+     *
+     * @param attached whether any coordinator is connected
      */
     WorkerDrain(ShardHost host, BooleanSupplier attached, Time time) {
         this.host = host;
@@ -32,46 +37,48 @@ final class WorkerDrain {
     }
 
     /**
-     * Waits until the last session has gone, but no longer than {@code millis} and not after {@link
-     * #hurry}.
+     * Waits until the last session has left, the timeout expires or {@link #abortWait} is called.
      *
-     * @param kept hears again and again what is served on until others serve it
-     * @return whether all have gone
+     * @param onStillServing periodically receives the shards that are served until their
+     *     replacements are ready
+     * @return whether all sessions have left
      */
-    boolean take(long millis, Consumer<List<ShardKey>> kept) throws InterruptedException {
-        long until = time.monotonicMillis() + millis;
-        long patience = until - Math.min(time.stretch(HANDING_OVER_MILLIS), millis / 2);
+    boolean drain(long timeoutMillis, Consumer<List<ShardKey>> onStillServing)
+            throws InterruptedException {
+        long deadline = time.monotonicMillis() + timeoutMillis;
+        long releaseDeadline =
+                deadline - Math.min(time.stretch(MIGRATION_RESERVE_MILLIS), timeoutMillis / 2);
         host.leave();
-        boolean waits = true;
-        while (!hurried) {
+        boolean awaitingReplacements = true;
+        while (!aborted) {
             long now = time.monotonicMillis();
-            if (waits && (now >= patience || !attached.getAsBoolean())) {
-                waits = false;
-                host.letGo();
+            if (awaitingReplacements && (now >= releaseDeadline || !attached.getAsBoolean())) {
+                awaitingReplacements = false;
+                host.unassignAll();
             }
-            if (host.awaitEmpty(Math.clamp(until - now, 0, LOOK_MILLIS))) {
+            if (host.awaitEmpty(Math.clamp(deadline - now, 0, POLL_MILLIS))) {
                 return true;
             }
-            if (now >= until) {
+            if (now >= deadline) {
                 return false;
             }
-            kept.accept(host.kept());
+            onStillServing.accept(host.servingShards());
         }
         return false;
     }
 
     /**
-     * The same without the coordinators: sessions that find no other worker by themselves in this
-     * time end. The wait is in real time, so that closing ends even if the clock is paused.
+     * Drains without waiting for the coordinators; sessions that find no other worker within the
+     * timeout end. The wait is in real time, so that closing finishes even if the clock is paused.
      */
-    boolean atOnce(long millis) throws InterruptedException {
+    boolean drainImmediately(long timeoutMillis) throws InterruptedException {
         host.leave();
-        host.letGo();
-        return host.awaitEmpty(hurried ? 0 : millis);
+        host.unassignAll();
+        return host.awaitEmpty(aborted ? 0 : timeoutMillis);
     }
 
-    /** Nobody waits for sessions any more. */
-    void hurry() {
-        hurried = true;
+    /** Stops waiting for sessions to leave. */
+    void abortWait() {
+        aborted = true;
     }
 }

@@ -15,13 +15,13 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Who a worker is: an id made at its first start and kept in its data directory, which this holds
- * for one process alone.
+ * A worker's id, generated at its first start and stored in its data directory. Also holds the
+ * exclusive lock on that directory.
  */
 public final class WorkerIdentity implements AutoCloseable {
     private static final String ID_FILE = "worker-id";
     private static final String LOCK_FILE = "worker.lock";
-    private static final String PROCESS_FILE = "worker.pid";
+    private static final String PID_FILE = "worker.pid";
     private static final String ALPHABET = "abcdefghijklmnopqrstuvwxyz234567";
     private static final int DIGITS = 8;
     private static final Pattern ID =
@@ -36,21 +36,21 @@ public final class WorkerIdentity implements AutoCloseable {
     }
 
     /**
-     * Takes the data directory, and makes an id if it has none.
+     * Locks the data directory and generates an id if it has none.
      *
-     * @param wanted the id to have; null for the one kept there, or a new one
-     * @throws WorkerException if another process uses the directory, or it cannot be written
+     * @param requestedId the id to use; null for the stored id or a new one
+     * @throws WorkerException if another process uses the directory, or it is not writable
      */
     public static WorkerIdentity open(
-            Path directory, @Nullable String wanted, RandomGenerator random)
+            Path directory, @Nullable String requestedId, RandomGenerator random)
             throws WorkerException {
         try {
             Files.createDirectories(directory);
             FileChannel lock = lock(directory);
             try {
-                String id = id(directory, wanted, random);
-                long self = ProcessHandle.current().pid();
-                Files.writeString(directory.resolve(PROCESS_FILE), self + "\n");
+                String id = resolveId(directory, requestedId, random);
+                long pid = ProcessHandle.current().pid();
+                Files.writeString(directory.resolve(PID_FILE), pid + "\n");
                 return new WorkerIdentity(id, lock);
             } catch (IOException | WorkerException e) {
                 lock.close();
@@ -63,17 +63,17 @@ public final class WorkerIdentity implements AutoCloseable {
     }
 
     /**
-     * The process of the worker that has the data directory now; empty when none has.
+     * The pid of the worker that has locked the data directory; empty if it is unlocked.
      *
      * @throws WorkerException if the directory cannot be read
      */
-    public static Optional<Long> holder(Path directory) throws WorkerException {
+    public static Optional<Long> lockHolderPid(Path directory) throws WorkerException {
         Path lock = directory.resolve(LOCK_FILE);
         try {
-            if (!Files.exists(lock) || free(lock)) {
+            if (!Files.exists(lock) || isUnlocked(lock)) {
                 return Optional.empty();
             }
-            String pid = Files.readString(directory.resolve(PROCESS_FILE)).strip();
+            String pid = Files.readString(directory.resolve(PID_FILE)).strip();
             return Optional.of(Long.parseLong(pid));
         } catch (IOException | NumberFormatException e) {
             throw new WorkerException(
@@ -83,8 +83,8 @@ public final class WorkerIdentity implements AutoCloseable {
         }
     }
 
-    /** The id that is kept in a data directory; empty if there is none that can be read. */
-    public static Optional<String> known(Path directory) {
+    /** The id stored in a data directory; empty if it is missing or unreadable. */
+    public static Optional<String> readId(Path directory) {
         try {
             return Optional.of(Files.readString(directory.resolve(ID_FILE)).strip())
                     .filter(id -> ID.matcher(id).matches());
@@ -93,7 +93,7 @@ public final class WorkerIdentity implements AutoCloseable {
         }
     }
 
-    private static boolean free(Path lock) throws IOException {
+    private static boolean isUnlocked(Path lock) throws IOException {
         try (FileChannel channel = FileChannel.open(lock, StandardOpenOption.WRITE);
                 FileLock held = channel.tryLock()) {
             return held != null;
@@ -123,29 +123,33 @@ public final class WorkerIdentity implements AutoCloseable {
         return channel;
     }
 
-    private static String id(Path directory, @Nullable String wanted, RandomGenerator random)
+    private static String resolveId(
+            Path directory, @Nullable String requestedId, RandomGenerator random)
             throws IOException, WorkerException {
         Path file = directory.resolve(ID_FILE);
-        if (wanted == null && Files.exists(file)) {
-            return checked(Files.readString(file).strip(), "What stands in " + file);
+        if (requestedId == null && Files.exists(file)) {
+            return validateId(Files.readString(file).strip(), "What stands in " + file);
         }
-        String id = wanted == null ? made(random) : checked(wanted, "\"%s\"".formatted(wanted));
-        Path fresh = directory.resolve(ID_FILE + ".new");
-        Files.writeString(fresh, id + "\n");
-        Files.move(fresh, file, StandardCopyOption.REPLACE_EXISTING);
+        String id =
+                requestedId == null
+                        ? generateId(random)
+                        : validateId(requestedId, "\"%s\"".formatted(requestedId));
+        Path temporary = directory.resolve(ID_FILE + ".new");
+        Files.writeString(temporary, id + "\n");
+        Files.move(temporary, file, StandardCopyOption.REPLACE_EXISTING);
         return id;
     }
 
-    private static String checked(String id, String where) throws WorkerException {
+    private static String validateId(String id, String source) throws WorkerException {
         if (!ID.matcher(id).matches()) {
             throw new WorkerException(
                     "%s is no worker's name: that has 1 to %d English letters, digits, dots, hyphens and underscores"
-                            .formatted(where, Limits.MAX_WORKER_ID));
+                            .formatted(source, Limits.MAX_WORKER_ID));
         }
         return id;
     }
 
-    private static String made(RandomGenerator random) {
+    private static String generateId(RandomGenerator random) {
         StringBuilder id = new StringBuilder("w-");
         for (int i = 0; i < DIGITS; i++) {
             id.append(ALPHABET.charAt(random.nextInt(ALPHABET.length())));
@@ -157,7 +161,7 @@ public final class WorkerIdentity implements AutoCloseable {
         return workerId;
     }
 
-    /** Lets another process have the directory. */
+    /** Releases the directory lock. */
     @Override
     public void close() throws IOException {
         lock.close();

@@ -3,39 +3,39 @@ package coop.sahkar.worker.agent;
 import java.util.List;
 
 /**
- * Hears what a worker does, to show it to its donor. Called from several threads; must be quick.
+ * Receives a worker's events for display to its donor. Called from several threads; must not block.
  */
 public interface WorkerListener {
-    /** Hears nothing. */
-    WorkerListener SILENT = new WorkerListener() {};
+    /** Ignores all events. */
+    WorkerListener NONE = new WorkerListener() {};
 
-    /** It listens, and begins to look for its coordinators. */
-    default void ready(WorkerDescriptor self) {}
-
-    /**
-     * What it does with graphics cards.
-     *
-     * @param what in a sentence
-     */
-    default void card(String what) {}
-
-    /** A coordinator let it in. */
-    default void attached(String coordinator, String coordinatorId) {}
+    /** The worker is listening and starts connecting to its coordinators. */
+    default void onReady(WorkerDescriptor self) {}
 
     /**
-     * A coordinator did not find it at its endpoint: others reach it through that coordinator now.
+     * Reports how the worker uses GPUs.
      *
-     * @param why in a sentence
+     * @param message a message for the donor
      */
-    default void relayed(String coordinator, String why) {}
+    default void onGpuStatus(String message) {}
+
+    /** A coordinator admitted the worker. */
+    default void onAttached(String coordinator, String coordinatorId) {}
 
     /**
-     * A coordinator is not reached, or does not let it in; it goes on trying.
+     * A coordinator could not reach the worker's endpoint, so it relays the connections from peers.
      *
-     * @param why in a sentence
+     * @param reason a message for the donor
      */
-    default void detached(String coordinator, String why, DetachCause cause) {}
+    default void onRelayed(String coordinator, String reason) {}
 
-    /** What it holds has changed. Progress of fetches is read from {@link WorkerNode#shards}. */
-    default void shards(List<ShardStatus> shards) {}
+    /**
+     * A coordinator is unreachable or rejected the worker, which keeps retrying.
+     *
+     * @param reason a message for the donor
+     */
+    default void onDetached(String coordinator, String reason, DetachCause cause) {}
+
+    /** The hosted shards have changed. Poll {@link WorkerNode#shards} for fetch progress. */
+    default void onShardsChanged(List<ShardStatus> shards) {}
 }

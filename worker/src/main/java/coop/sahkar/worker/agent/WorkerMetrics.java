@@ -16,8 +16,8 @@ import java.util.function.ToDoubleFunction;
 import java.util.function.ToLongFunction;
 
 /**
- * How a worker fares, as a page for Prometheus. Labels are models, blocks and phases: few values,
- * and nothing that a caller wrote.
+ * A worker's Prometheus metrics. Labels are models, blocks and phases: they have low cardinality
+ * and contain no caller input.
  */
 final class WorkerMetrics {
     private static final double MICROS_PER_SECOND = 1e6;
@@ -26,12 +26,12 @@ final class WorkerMetrics {
     private final View view;
 
     /**
-     * What the page is made of.
+     * The values behind one scrape.
      *
-     * @param lentBytes memory of the machine and its graphics cards
-     * @param storedBytes disk space its shards take
-     * @param storeLimitBytes disk space lent
-     * @param sessions sessions that may pass through it now
+     * @param lentBytes the RAM and GPU memory lent
+     * @param storedBytes the disk space used by shards
+     * @param storeLimitBytes the disk space lent
+     * @param sessions the sessions currently admitted to this worker
      */
     record View(
             WorkerDescriptor self,
@@ -47,9 +47,9 @@ final class WorkerMetrics {
     }
 
     /**
-     * A registry whose pages are made anew each time.
+     * Creates a registry that collects fresh values on every scrape.
      *
-     * @param view how the worker fares now
+     * @param view supplies the worker's current state
      */
     static PrometheusMeterRegistry registry(Supplier<View> view) {
         PrometheusMeterRegistry registry = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
@@ -58,14 +58,14 @@ final class WorkerMetrics {
     }
 
     static MetricSnapshots of(View view) {
-        WorkerMetrics page = new WorkerMetrics(view);
-        page.worker();
-        page.ring();
-        page.shards();
-        return page.metrics.build();
+        WorkerMetrics collector = new WorkerMetrics(view);
+        collector.addWorkerMetrics();
+        collector.addRingMetrics();
+        collector.addShardMetrics();
+        return collector.metrics.build();
     }
 
-    private void worker() {
+    private void addWorkerMetrics() {
         WorkerDescriptor self = view.self();
         metrics.metricSnapshot(
                 GaugeSnapshot.builder()
@@ -88,28 +88,28 @@ final class WorkerMetrics {
         gauge("sahkar_sessions", "Sessions that pass through it", view.sessions());
     }
 
-    private void ring() {
+    private void addRingMetrics() {
         RingCounters ring = view.ring();
-        count("sahkar_ring_sent", "Messages handed to the network", ring.sent());
-        count("sahkar_ring_received", "Messages read and found in order", ring.received());
-        count(
+        counter("sahkar_ring_sent", "Messages handed to the network", ring.sent());
+        counter("sahkar_ring_received", "Messages read and found in order", ring.received());
+        counter(
                 "sahkar_ring_violations",
                 "Links ended as a peer broke the protocol",
                 ring.violations());
-        count("sahkar_ring_refused_sessions", "Sessions not let in", ring.refusedSessions());
-        count("sahkar_ring_dropped", "Messages for sessions that are over", ring.dropped());
-        count("sahkar_ring_broken_links", "Links that ended unasked", ring.brokenLinks());
-        count(
+        counter("sahkar_ring_refused_sessions", "Sessions not let in", ring.refusedSessions());
+        counter("sahkar_ring_dropped", "Messages for sessions that are over", ring.dropped());
+        counter("sahkar_ring_broken_links", "Links that ended unasked", ring.brokenLinks());
+        counter(
                 "sahkar_ring_refused_peers",
                 "Handshakes and calls refused as the peer's certificate is wrong",
                 ring.refusedPeers());
-        count(
+        counter(
                 "sahkar_ring_full_mailboxes",
                 "Times reading paused as a stage was behind",
                 ring.fullMailboxes());
     }
 
-    private void shards() {
+    private void addShardMetrics() {
         GaugeSnapshot.Builder phases =
                 GaugeSnapshot.builder()
                         .name("sahkar_shard_phase")
@@ -131,77 +131,83 @@ final class WorkerMetrics {
                             .build());
         }
         metrics.metricSnapshot(phases.build());
-        stage("sahkar_stage_kv_cells", "Positions its KV holds in all", StageStats::kvCells);
-        stage("sahkar_stage_kv_reserved", "Positions kept for sessions", StageStats::kvReserved);
-        stage("sahkar_stage_sessions", "Open sessions", StageStats::sessions);
-        stage("sahkar_stage_resting", "Chats kept for their next turn", StageStats::resting);
-        stage(
+        stageGauge("sahkar_stage_kv_cells", "Positions its KV holds in all", StageStats::kvCells);
+        stageGauge(
+                "sahkar_stage_kv_reserved", "Positions kept for sessions", StageStats::kvReserved);
+        stageGauge("sahkar_stage_sessions", "Open sessions", StageStats::sessions);
+        stageGauge(
+                "sahkar_stage_resting",
+                "Chats kept for their next turn",
+                StageStats::cachedSessions);
+        stageGauge(
                 "sahkar_stage_resting_cells",
                 "Positions that chats kept for their next turn hold",
-                StageStats::restingCells);
-        stage(
+                StageStats::cachedCells);
+        stageGauge(
                 "sahkar_stage_resting_bytes",
                 "Memory in which it keeps such chats outside its KV",
-                StageStats::restingBytes);
-        stage("sahkar_stage_queued_rows", "Rows that wait", StageStats::queuedRows);
-        stage(
+                StageStats::cachedBytes);
+        stageGauge("sahkar_stage_queued_rows", "Rows that wait", StageStats::queuedRows);
+        stageGauge(
                 "sahkar_stage_decode_seconds",
                 "Mean time of a decode batch lately; 0 when idle",
                 stats -> stats.decodeMicros() / MICROS_PER_SECOND);
-        stage(
+        stageGauge(
                 "sahkar_stage_hop_p50_seconds",
                 "Half of the decode rows took at most this outside of computing",
                 stats -> stats.hopMicrosP50() / MICROS_PER_SECOND);
-        stage(
+        stageGauge(
                 "sahkar_stage_hop_p99_seconds",
                 "99 of 100 decode rows took at most this outside of computing",
                 stats -> stats.hopMicrosP99() / MICROS_PER_SECOND);
-        stage(
+        stageGauge(
                 "sahkar_stage_token_outside_seconds",
                 "Half of the tokens of lone sessions took at most this round their route, all stages' computing left out; heads only",
-                stats -> stats.loneOutsideMicros() / MICROS_PER_SECOND);
-        stageCounts();
+                stats -> stats.soloOverheadMicros() / MICROS_PER_SECOND);
+        addStageCounters();
     }
 
-    private void stageCounts() {
-        stageCount("sahkar_stage_rows", "Rows computed", StageStats::rowsComputed);
-        stageCount("sahkar_stage_batches", "Batches computed", StageStats::batches);
-        stageCount("sahkar_stage_hops", "Decode rows that were timed", StageStats::hops);
-        stageCount(
+    private void addStageCounters() {
+        stageCounter("sahkar_stage_rows", "Rows computed", StageStats::rowsComputed);
+        stageCounter("sahkar_stage_batches", "Batches computed", StageStats::batches);
+        stageCounter("sahkar_stage_hops", "Decode rows that were timed", StageStats::hops);
+        stageCounter(
                 "sahkar_stage_dropped", "Messages of no known route", StageStats::droppedMessages);
-        stageCount("sahkar_stage_waited", "Frames behind a gap", StageStats::waitedFrames);
-        stageCount("sahkar_stage_asked", "Times positions were asked for", StageStats::asked);
-        stageCount("sahkar_stage_resent", "Frames sent again", StageStats::resentFrames);
-        stageCount("sahkar_stage_repairs", "Routes renewed by this head", StageStats::repairs);
-        stageCount(
+        stageCounter("sahkar_stage_waited", "Frames behind a gap", StageStats::gapDroppedFrames);
+        stageCounter(
+                "sahkar_stage_asked", "Times positions were asked for", StageStats::resendRequests);
+        stageCounter("sahkar_stage_resent", "Frames sent again", StageStats::resentFrames);
+        stageCounter("sahkar_stage_repairs", "Routes renewed by this head", StageStats::repairs);
+        stageCounter(
                 "sahkar_stage_reopened",
                 "Sessions taken over to a newer route",
                 StageStats::reopened);
-        stageCount(
+        stageCounter(
                 "sahkar_stage_rows_again",
                 "Rows that had been computed before",
-                StageStats::rowsAgain);
-        stageCount(
+                StageStats::rowsRecomputed);
+        stageCounter(
                 "sahkar_stage_rows_reused",
                 "Positions that a chat's next turn found and did not compute",
                 StageStats::rowsReused);
-        stageCount(
+        stageCounter(
                 "sahkar_stage_moved",
                 "Sessions whose KV came from a worker that left",
-                StageStats::moved);
-        stageCount(
+                StageStats::kvTransfers);
+        stageCounter(
                 "sahkar_stage_rows_moved",
                 "Positions of those, which were not computed again",
-                StageStats::rowsMoved);
-        stageCount(
+                StageStats::rowsTransferred);
+        stageCounter(
                 "sahkar_stage_not_moved",
                 "Sessions that took such a worker's place and computed all again",
-                StageStats::notMoved);
-        stageCount(
+                StageStats::kvTransferFailures);
+        stageCounter(
                 "sahkar_stage_drafts",
                 "Tokens this head guessed and sent ahead",
                 StageStats::drafts);
-        stageCount("sahkar_stage_drafts_right", "Those that came true", StageStats::draftsRight);
+        stageCounter(
+                "sahkar_stage_drafts_right", "Those that came true", StageStats::draftsAccepted);
     }
 
     private void gauge(String name, String help, long value) {
@@ -213,7 +219,7 @@ final class WorkerMetrics {
                         .build());
     }
 
-    private void count(String name, String help, long value) {
+    private void counter(String name, String help, long value) {
         metrics.metricSnapshot(
                 CounterSnapshot.builder()
                         .name(name)
@@ -222,34 +228,34 @@ final class WorkerMetrics {
                         .build());
     }
 
-    private void stage(String name, String help, ToDoubleFunction<StageStats> value) {
-        GaugeSnapshot.Builder all = GaugeSnapshot.builder().name(name).help(help);
+    private void stageGauge(String name, String help, ToDoubleFunction<StageStats> value) {
+        GaugeSnapshot.Builder builder = GaugeSnapshot.builder().name(name).help(help);
         for (ShardStatus shard : view.shards()) {
             StageStats stats = shard.stats();
             if (stats != null) {
-                all.dataPoint(
+                builder.dataPoint(
                         GaugeDataPointSnapshot.builder()
                                 .labels(labels(shard))
                                 .value(value.applyAsDouble(stats))
                                 .build());
             }
         }
-        metrics.metricSnapshot(all.build());
+        metrics.metricSnapshot(builder.build());
     }
 
-    private void stageCount(String name, String help, ToLongFunction<StageStats> value) {
-        CounterSnapshot.Builder all = CounterSnapshot.builder().name(name).help(help);
+    private void stageCounter(String name, String help, ToLongFunction<StageStats> value) {
+        CounterSnapshot.Builder builder = CounterSnapshot.builder().name(name).help(help);
         for (ShardStatus shard : view.shards()) {
             StageStats stats = shard.stats();
             if (stats != null) {
-                all.dataPoint(
+                builder.dataPoint(
                         CounterDataPointSnapshot.builder()
                                 .labels(labels(shard))
                                 .value((double) value.applyAsLong(stats))
                                 .build());
             }
         }
-        metrics.metricSnapshot(all.build());
+        metrics.metricSnapshot(builder.build());
     }
 
     private static Labels labels(ShardStatus shard) {

@@ -49,14 +49,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A worker at work: attached to its coordinators, hosting what they ask for, serving the ring. Many
- * may run in one process, each with its own data directory.
+ * A running worker: it connects to its coordinators, hosts the shards that they assign, and serves
+ * the ring. Several may run in one process, each with its own data directory.
  */
 public final class WorkerNode implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(WorkerNode.class);
     private static final long DRAIN_MILLIS = 60_000;
     private static final long CLOSING_DRAIN_MILLIS = 3_000;
-    private static final String STOPPED = "the donor has stopped the worker";
+    private static final String STOP_REASON = "the donor has stopped the worker";
     private static final int MAX_SEQUENCES = 64;
     private static final int ALL_LAYERS = 999;
     private static final Backoff RETRY = new Backoff(5_000, 300_000);
@@ -68,31 +68,32 @@ public final class WorkerNode implements AutoCloseable {
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final AtomicBoolean closing = new AtomicBoolean();
     private final WorkerDescriptor self;
-    private final GpuAllocator cards;
-    private final long cardBytesPerSecond;
+    private final GpuAllocator gpus;
+    private final long gpuBytesPerSecond;
     private final TicketKeys keys = new TicketKeys();
-    private final TensorStore files;
+    private final TensorStore store;
     private final ShardHost host;
     private final ControlLinks links;
     private final KnownCoordinators coordinators;
     private final @Nullable URI metricsUrl;
     private final WorkerCertificate certificate;
     private final RelayClient relays;
-    private final InetSocketAddress own;
+    private final InetSocketAddress localAddress;
     private final PeerLatencyMonitor meter;
     private final RepairClient repairs;
     private final Ring ring;
-    private final WorkerDrain leave;
+    private final WorkerDrain drain;
 
     /**
-     * Starts a worker. Returns when it listens; coordinators and shards come later.
+     * Starts a worker. Returns once it listens; it connects to coordinators and loads shards in the
+     * background.
      *
-     * @throws WorkerException in a sentence, if it cannot: the data directory is in use, the port
-     *     is taken, llama.cpp does not load
+     * @throws WorkerException if the data directory or the port is in use, or llama.cpp does not
+     *     load
      */
     public static WorkerNode start(WorkerOptions options, WorkerListener listener, Time time)
             throws WorkerException {
-        JitWarmUp.take();
+        JitWarmUp.startOnce();
         List<AutoCloseable> opened = new ArrayList<>();
         try {
             return new WorkerNode(options, listener, time, opened);
@@ -106,67 +107,70 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     private WorkerNode(
-            WorkerOptions options, WorkerListener listener, Time time, List<AutoCloseable> untilNow)
+            WorkerOptions options,
+            WorkerListener listener,
+            Time time,
+            List<AutoCloseable> resources)
             throws WorkerException, StageException, IOException {
         RandomGenerator random = new SecureRandom();
         this.options = options;
         this.listener = listener;
         this.time = time;
         WorkerIdentity identity = WorkerIdentity.open(options.data(), options.name(), random);
-        untilNow.add(identity);
-        this.coordinators = KnownCoordinators.in(options.data());
-        LlamaLibrary library = library(options);
-        this.files = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
+        resources.add(identity);
+        this.coordinators = KnownCoordinators.load(options.data());
+        LlamaLibrary library = loadLibrary(options);
+        this.store = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
 
         this.certificate = WorkerCertificate.open(options, identity.workerId(), time);
-        untilNow.add(certificate);
+        resources.add(certificate);
         Transport transport = certificate.transport();
         this.relays = new RelayClient(identity.workerId(), transport, time);
-        untilNow.add(relays);
+        resources.add(relays);
         this.ring = new Ring(ringOptions(identity.workerId()), keys, relays, transport, time);
-        untilNow.add(ring);
+        resources.add(ring);
         HostedHeads heads = new HostedHeads();
         int port =
                 ring.listen(
                                 new InetSocketAddress(options.bindHost(), options.port()),
                                 services(identity.workerId(), heads))
                         .port();
-        this.own = own(port);
-        this.cards = new GpuAllocator(library, options, listener::card);
-        this.cardBytesPerSecond = cards.usable() ? cardSpeed(library) : 0;
+        this.localAddress = localAddress(port);
+        this.gpus = new GpuAllocator(library, options, listener::onGpuStatus);
+        this.gpuBytesPerSecond = gpus.isUsable() ? measureGpuSpeed(library) : 0;
         this.self = self(identity.workerId(), port, library);
         HostOptions hostOptions = hostOptions(library);
-        this.links = links(random);
-        untilNow.add(links);
-        this.meter = meter();
-        untilNow.add(meter);
+        this.links = newControlLinks(random);
+        resources.add(links);
+        this.meter = newPeerMeter();
+        resources.add(meter);
         this.repairs = new RepairClient(links::known, ring.directory(), transport, time);
-        untilNow.add(repairs);
+        resources.add(repairs);
         this.host =
                 new ShardHost(
                         hostOptions,
                         new HostPorts(
-                                new LlamaLoader(library, cards),
+                                new LlamaLoader(library, gpus),
                                 ring.links(),
-                                logs(untilNow),
+                                openLogStorage(resources),
                                 ring.directory(),
                                 heads,
                                 repairs,
-                                this::changed),
-                        fetcher(hostOptions),
+                                this::onShardsChanged),
+                        newFetcher(hostOptions),
                         time,
                         random);
-        untilNow.add(host);
-        this.leave = new WorkerDrain(host, links::attached, time);
-        this.metricsUrl = metrics(untilNow);
-        opened.addAll(untilNow);
-        listener.ready(self);
+        resources.add(host);
+        this.drain = new WorkerDrain(host, links::isAttached, time);
+        this.metricsUrl = startMetrics(resources);
+        opened.addAll(resources);
+        listener.onReady(self);
         host.start();
         links.start(options.coordinators());
-        certificate.keep(links::known);
+        certificate.startRenewal(links::known);
     }
 
-    private ControlLinks links(RandomGenerator random) {
+    private ControlLinks newControlLinks(RandomGenerator random) {
         return new ControlLinks(
                 self.hello(),
                 this::report,
@@ -177,102 +181,104 @@ public final class WorkerNode implements AutoCloseable {
                 time);
     }
 
-    private PeerLatencyMonitor meter() {
+    private PeerLatencyMonitor newPeerMeter() {
         return new PeerLatencyMonitor(
-                (coordinator, micros) -> links.measured(coordinator, MeasureAdapter.write(micros)),
+                (coordinator, micros) ->
+                        links.reportLatencies(coordinator, MeasureAdapter.toWire(micros)),
                 certificate.transport(),
                 time);
     }
 
-    private ShardFetcher fetcher(HostOptions hostOptions) {
+    private ShardFetcher newFetcher(HostOptions hostOptions) {
         Transport transport = certificate.transport();
         return new ShardFetcher(
                 hostOptions,
                 new SharedManifests(modelId ->
                         new ModelsClient(links.known(), transport, time).manifest(modelId)),
-                new ShardStore(files, FetchPolicy.DEFAULT, transport, time),
-                this::ways);
+                new ShardStore(store, FetchPolicy.DEFAULT, transport, time),
+                this::resolveSources);
     }
 
-    private @Nullable URI metrics(List<AutoCloseable> untilNow) throws IOException {
-        InetSocketAddress at = options.metrics();
-        if (at == null) {
+    private @Nullable URI startMetrics(List<AutoCloseable> resources) throws IOException {
+        InetSocketAddress address = options.metrics();
+        if (address == null) {
             return null;
         }
         var registry =
                 WorkerMetrics.registry(() ->
                         new WorkerMetrics.View(
                                 self,
-                                self.memoryBytes() + cards.lentBytes(),
-                                files.usedBytes(),
+                                self.memoryBytes() + gpus.lentBytes(),
+                                store.usedBytes(),
                                 options.diskBytes(),
                                 ring.directory().sessionCount(),
                                 ring.counters(),
                                 host.shards()));
-        untilNow.add(registry::close);
-        MetricsServer server = MetricsServer.start(at, registry::scrape);
-        untilNow.add(server);
+        resources.add(registry::close);
+        MetricsServer server = MetricsServer.start(address, registry::scrape);
+        resources.add(server);
         return server.url();
     }
 
     private List<BindableService> services(String workerId, HostedHeads heads) {
         return List.of(
-                new TensorService(files),
+                new TensorService(store),
                 new HeadService(workerId, heads, ring.directory(), time),
                 new ReachService(workerId),
                 new PingService(workerId));
     }
 
-    private static LlamaLibrary library(WorkerOptions options) throws StageException {
-        Path chosen = options.libraryDirectory();
-        return chosen == null
+    private static LlamaLibrary loadLibrary(WorkerOptions options) throws StageException {
+        Path directory = options.libraryDirectory();
+        return directory == null
                 ? LlamaLibrary.bundled(options.home(), options.data().resolve("llama"))
-                : LlamaLibrary.inDirectory(chosen);
+                : LlamaLibrary.inDirectory(directory);
     }
 
-    private TunneledSources ways(List<String> sources) {
-        String ourselves = "sahkar://" + self.endpoint();
-        return relays.reach(sources.stream().filter(s -> !s.equals(ourselves)).toList());
+    private TunneledSources resolveSources(List<String> sources) {
+        String ownSource = "sahkar://" + self.endpoint();
+        return relays.openTunnels(sources.stream().filter(s -> !s.equals(ownSource)).toList());
     }
 
-    /** Where this worker reaches itself. */
-    private InetSocketAddress own(int port) throws UnknownHostException {
+    /** The address at which this worker can connect to itself. */
+    private InetSocketAddress localAddress(int port) throws UnknownHostException {
         InetAddress bound = InetAddress.getByName(options.bindHost());
-        InetAddress here = bound.isAnyLocalAddress() ? InetAddress.getLoopbackAddress() : bound;
-        return new InetSocketAddress(here, port);
+        InetAddress address = bound.isAnyLocalAddress() ? InetAddress.getLoopbackAddress() : bound;
+        return new InetSocketAddress(address, port);
     }
 
     private RingOptions ringOptions(String workerId) {
-        RingOptions usual = RingOptions.defaults(workerId);
-        return options.codecs().isEmpty() ? usual : usual.withCodecs(options.codecs());
+        RingOptions defaults = RingOptions.defaults(workerId);
+        return options.codecs().isEmpty() ? defaults : defaults.withCodecs(options.codecs());
     }
 
-    /** Of graphics cards; 0 if they cannot compute. */
-    private long cardSpeed(LlamaLibrary library) throws IOException {
-        cards.begin();
+    /** Returns 0 if the GPUs cannot compute. */
+    private long measureGpuSpeed(LlamaLibrary library) throws IOException {
+        gpus.writeCrashMarker();
         try {
-            return speed(library, ALL_LAYERS);
+            return measureSpeed(library, ALL_LAYERS);
         } catch (StageException | StageLostException e) {
-            cards.failed(String.valueOf(e.getMessage()));
+            gpus.disable(String.valueOf(e.getMessage()));
             return 0;
         } finally {
-            cards.end();
+            gpus.deleteCrashMarker();
         }
     }
 
-    private long speed(LlamaLibrary library, int cardLayers) throws StageException, IOException {
+    private long measureSpeed(LlamaLibrary library, int gpuLayers)
+            throws StageException, IOException {
         if (options.decodeBytesPerSecond() > 0) {
             return options.decodeBytesPerSecond();
         }
-        return new SpeedProbe(library, options.threads(), options.data(), cardLayers)
+        return new SpeedProbe(library, options.threads(), options.data(), gpuLayers)
                 .bytesPerSecond();
     }
 
-    /** Where cards lend no memory of their own, all that is lent is passed at their speed. */
+    /** If the GPUs lend no memory of their own, the GPU speed applies to all lent memory. */
     private WorkerDescriptor self(String workerId, int port, LlamaLibrary library)
             throws StageException, IOException {
-        boolean all = cards.usable() && cards.lentBytes() == 0;
-        long speed = all ? cardBytesPerSecond : speed(library, 0);
+        boolean sharedMemory = gpus.isUsable() && gpus.lentBytes() == 0;
+        long speed = sharedMemory ? gpuBytesPerSecond : measureSpeed(library, 0);
         return new WorkerDescriptor(
                 workerId,
                 options.advertisedHost() + ":" + port,
@@ -281,38 +287,39 @@ public final class WorkerNode implements AutoCloseable {
                 options.memoryBytes(),
                 speed,
                 options.threads(),
-                options.relaying(),
+                options.relayMode(),
                 options.owner());
     }
 
-    private LogStorage logs(List<AutoCloseable> untilNow) {
+    private LogStorage openLogStorage(List<AutoCloseable> resources) {
         Path folder = options.data().resolve("hidden-states");
-        LogStorage room = LogStorage.open(folder, LogStorage.MEMORY_BYTES, options.logDiskBytes());
-        untilNow.add(room);
-        return room;
+        LogStorage storage =
+                LogStorage.open(folder, LogStorage.MEMORY_BYTES, options.logDiskBytes());
+        resources.add(storage);
+        return storage;
     }
 
     private HostOptions hostOptions(LlamaLibrary library) {
         return new HostOptions(
                 options.memoryBytes(),
-                cards::lentBytes,
+                gpus::lentBytes,
                 options.threads(),
                 Math.min(MAX_SEQUENCES, library.maxSequences()),
                 DRAIN_MILLIS,
                 RETRY);
     }
 
-    /** Who this worker is. */
+    /** This worker's identity and capabilities. */
     public WorkerDescriptor self() {
         return self;
     }
 
-    /** Where Prometheus reads how it fares; empty when that is off. */
+    /** The URL of the Prometheus metrics; empty if they are disabled. */
     public Optional<URI> metricsUrl() {
         return Optional.ofNullable(metricsUrl);
     }
 
-    /** Every shard as it is now. */
+    /** The current status of every shard. */
     public List<ShardStatus> shards() {
         return host.shards();
     }
@@ -321,11 +328,11 @@ public final class WorkerNode implements AutoCloseable {
         WorkerReport.Builder report =
                 WorkerReport.newBuilder()
                         .setGeneration(host.generation())
-                        .setDiskBytes(files.roomBytes())
-                        .setCardBytes(cards.lentBytes())
-                        .setCardBytesPerSecond(cardBytesPerSecond);
-        host.shards().forEach(shard -> report.addShards(shard.report()));
-        files.shards().stream()
+                        .setDiskBytes(store.capacityBytes())
+                        .setCardBytes(gpus.lentBytes())
+                        .setCardBytesPerSecond(gpuBytesPerSecond);
+        host.shards().forEach(shard -> report.addShards(shard.toReport()));
+        store.shards().stream()
                 .limit(Limits.MAX_HELD_SHARDS)
                 .map(held ->
                         HeldShard.newBuilder()
@@ -335,39 +342,39 @@ public final class WorkerNode implements AutoCloseable {
         return report;
     }
 
-    private void changed() {
-        links.changed();
-        listener.shards(host.shards());
+    private void onShardsChanged() {
+        links.reportNow();
+        listener.onShardsChanged(host.shards());
     }
 
     private final class ControlHandler implements ControlEvents {
         @Override
-        public void known(String coordinator, ByteString relayToken) {
-            relays.admitted(coordinator, relayToken);
+        public void onRelayToken(String coordinator, ByteString relayToken) {
+            relays.onAdmitted(coordinator, relayToken);
         }
 
         @Override
-        public void dialled(String coordinator, Optional<String> fault) {
-            if (fault.isPresent() && options.relaying() != RelayMode.NEVER) {
-                relays.serve(coordinator, own);
-                listener.relayed(coordinator, fault.get());
+        public void onReachability(String coordinator, Optional<String> error) {
+            if (error.isPresent() && options.relayMode() != RelayMode.NEVER) {
+                relays.listen(coordinator, localAddress);
+                listener.onRelayed(coordinator, error.get());
             } else {
-                relays.stop(coordinator);
+                relays.stopListening(coordinator);
             }
         }
 
         @Override
-        public void welcomed(String coordinator, Welcome welcome) {
+        public void onWelcome(String coordinator, Welcome welcome) {
             keys.replace(coordinator, welcome.getTicketKeysList());
             repairs.connect(coordinator);
-            listener.attached(coordinator, welcome.getCoordinatorId());
+            listener.onAttached(coordinator, welcome.getCoordinatorId());
         }
 
         @Override
-        public void assigned(String coordinator, Assignment assignment) {
+        public void onAssignment(String coordinator, Assignment assignment) {
             try {
                 DesiredState desired = AssignmentAdapter.read(assignment);
-                files.lastCopies(AssignmentAdapter.lastCopies(assignment));
+                store.setLastCopies(AssignmentAdapter.lastCopies(assignment));
                 keys.replace(coordinator, assignment.getTicketKeysList());
                 host.assign(desired);
             } catch (IllegalArgumentException e) {
@@ -376,29 +383,29 @@ public final class WorkerNode implements AutoCloseable {
         }
 
         @Override
-        public void measure(String coordinator, MeasurePeers measure) {
-            List<PingTarget> peers = MeasureAdapter.read(measure);
-            meter.wanted(coordinator, peers, measure.getIntervalMillis());
-            peers.forEach(peer -> ring.dialAhead(peer.workerId(), peer.endpoint()));
+        public void onMeasurePeers(String coordinator, MeasurePeers measure) {
+            List<PingTarget> peers = MeasureAdapter.fromWire(measure);
+            meter.setPeers(coordinator, peers, measure.getIntervalMillis());
+            peers.forEach(peer -> ring.preconnect(peer.workerId(), peer.endpoint()));
         }
 
         @Override
-        public void revoked(String coordinator, Revocations revocations) {
-            certificate.revoked(coordinator, revocations);
+        public void onRevocations(String coordinator, Revocations revocations) {
+            certificate.updateRevocations(coordinator, revocations);
         }
 
         @Override
-        public void coordinators(String coordinator, List<String> gateways) {
-            coordinators.keep(gateways);
+        public void onCoordinators(String coordinator, List<String> gateways) {
+            coordinators.save(gateways);
         }
 
         @Override
-        public void detached(String coordinator, String why, DetachCause cause) {
-            listener.detached(coordinator, why, cause);
+        public void onDetached(String coordinator, String reason, DetachCause cause) {
+            listener.onDetached(coordinator, reason, cause);
         }
     }
 
-    /** Sessions that run here now, as head or as a stage. */
+    /** The number of running sessions, in heads and other stages. */
     public int sessions() {
         return host.shards().stream()
                 .mapToInt(shard -> shard.stats() == null ? 0 : shard.stats().sessions())
@@ -406,26 +413,28 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     /**
-     * Serves on what only this worker serves until others do, has the sessions that run led to
-     * other workers, and begins nothing any more; what finds no other ends here in its time. Waits
-     * until the last has gone, but no longer than {@code millis} and not after {@link #hurry}. Then
-     * the worker is still to be closed.
+     * Drains the worker: starts nothing new, keeps serving shards that have no other replica until
+     * replacements are ready, and migrates sessions to other workers. Sessions that cannot migrate
+     * finish here. Waits until the last session has left, the timeout expires or {@link
+     * #abortDrain} is called. The caller must still close the worker.
      *
-     * @param kept hears again and again what is served on until others serve it
-     * @return whether all have gone
+     * @param onStillServing periodically receives the shards that are served until their
+     *     replacements are ready
+     * @return whether all sessions have left
      */
-    public boolean leave(long millis, Consumer<List<ShardKey>> kept) throws InterruptedException {
-        links.leaving(STOPPED);
-        return leave.take(millis, kept);
+    public boolean leave(long timeoutMillis, Consumer<List<ShardKey>> onStillServing)
+            throws InterruptedException {
+        links.announceLeaving(STOP_REASON);
+        return drain.drain(timeoutMillis, onStillServing);
     }
 
-    /** Whoever waits in {@link #leave} or {@link #close} for sessions to go is to wait no more. */
-    public void hurry() {
-        leave.hurry();
+    /** Makes {@link #drain} and {@link #close} stop waiting for sessions. */
+    public void abortDrain() {
+        drain.abortWait();
     }
 
     /**
-     * Tells the coordinators, gives running sessions a few seconds to go elsewhere, and stops. A
+     * Notifies the coordinators, gives running sessions a few seconds to migrate, and stops. A
      * second call waits for the first.
      */
     @Override
@@ -436,26 +445,27 @@ public final class WorkerNode implements AutoCloseable {
                 stopped.await();
                 return;
             }
-            links.leaving(STOPPED);
-            if (!leave.atOnce(CLOSING_DRAIN_MILLIS)) {
+            links.announceLeaving(STOP_REASON);
+            if (!drain.drainImmediately(CLOSING_DRAIN_MILLIS)) {
                 LOG.info("sessions that still run are ended");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
         if (first) {
-            links.leave(STOPPED);
+            links.leave(STOP_REASON);
             closeAll(opened);
             stopped.countDown();
         }
     }
 
     private static void closeAll(List<AutoCloseable> opened) {
-        for (AutoCloseable one : opened.reversed()) {
+        for (AutoCloseable resource : opened.reversed()) {
             try {
-                one.close();
+                resource.close();
             } catch (Exception e) {
-                LOG.warn("closing {} failed: {}", one.getClass().getSimpleName(), e.toString());
+                LOG.warn(
+                        "closing {} failed: {}", resource.getClass().getSimpleName(), e.toString());
             }
         }
     }

@@ -8,29 +8,31 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a donor lends, and how the worker is reached. {@link #builder} starts from the usual values.
+ * A worker's resources and network settings. {@link #builder} starts from the defaults.
  *
- * @param name the worker's id; null: the one in the data directory, made at the first start
- * @param data where its id, shards and measurements are kept
- * @param coordinators host:port each; one that answers names the others
- * @param bindHost where it listens
- * @param port where it listens; 0 picks a free one
- * @param advertisedHost host that other workers reach it under
- * @param memoryBytes memory lent, for weights, keys and values, and buffers
- * @param diskBytes disk space lent
- * @param logDiskBytes disk space for hidden states of running sessions; 0: they stay in memory
- * @param threads threads that compute
- * @param codecs codecs of hidden states, the best first; empty: F32 on this machine, else F16
- * @param libraryDirectory folder of a llama.cpp release; null: the one that comes along
- * @param home where this program's distribution was unpacked; null: it runs without one
- * @param gpu what goes to a graphics card
- * @param ownProcess whether the process is there for this worker alone, and may begin anew
- * @param decodeBytesPerSecond speed to declare; 0: measure it
- * @param metrics where Prometheus reads how the worker fares; null: nowhere
- * @param software version of this program
- * @param relaying when it is reached through coordinators
- * @param owner account of the co-operative's ledger that it earns for; empty: one of its own
- * @param joining joins a co-operative with this first; null: it has joined, or speaks in the open
+ * @param name the worker's id; null for the one in the data directory, generated at the first start
+ * @param data the directory for the id, shards and measurements
+ * @param coordinators {@code host:port} addresses; any one that responds announces the others
+ * @param bindHost the listen address
+ * @param port the listen port; 0 picks a free one
+ * @param advertisedHost the host that other workers connect to
+ * @param memoryBytes the memory lent for weights, KV cache and buffers
+ * @param diskBytes the disk space lent
+ * @param logDiskBytes disk space for the hidden states of running sessions; 0 keeps them in memory
+ * @param threads the number of compute threads
+ * @param codecs hidden state codecs in order of preference; if empty, F32 on this machine and F16
+ *     otherwise
+ * @param libraryDirectory the directory of a llama.cpp release; null for the bundled one
+ * @param home the directory of the unpacked distribution; null if there is none
+ * @param gpu the GPU offload setting
+ * @param dedicatedProcess whether the process runs only this worker and may restart itself
+ * @param decodeBytesPerSecond the speed to declare; 0 to measure it
+ * @param metrics the address for Prometheus metrics; null disables them
+ * @param software this program's version
+ * @param relayMode whether connections are relayed through coordinators
+ * @param owner the ledger account that receives the earnings; empty for the worker's own account
+ * @param joinToken a token for joining a co-operative at startup; null if the worker has joined or
+ *     uses plaintext
  */
 public record WorkerOptions(
         @Nullable String name,
@@ -47,13 +49,13 @@ public record WorkerOptions(
         @Nullable Path libraryDirectory,
         @Nullable Path home,
         GpuOffload gpu,
-        boolean ownProcess,
+        boolean dedicatedProcess,
         long decodeBytesPerSecond,
         @Nullable InetSocketAddress metrics,
         String software,
-        RelayMode relaying,
+        RelayMode relayMode,
         String owner,
-        @Nullable JoinToken joining) {
+        @Nullable JoinToken joinToken) {
     private static final String LOOPBACK = "127.0.0.1";
     private static final long DEFAULT_DISK_BYTES = 50_000_000_000L;
     private static final long DEFAULT_LOG_DISK_BYTES = 1L << 30;
@@ -61,9 +63,9 @@ public record WorkerOptions(
     private static final int MAX_OWNER = 128;
 
     /**
-     * Checks the options.
+     * Validates the options.
      *
-     * @throws IllegalArgumentException in a sentence that names the option
+     * @throws IllegalArgumentException naming the invalid option
      */
     public WorkerOptions {
         coordinators = List.copyOf(coordinators);
@@ -81,12 +83,12 @@ public record WorkerOptions(
                         .formatted(MAX_OWNER, owner));
     }
 
-    /** Starts from the usual values: loopback, and what {@code machine} can spare. */
+    /** Starts from the defaults: loopback, and the resources that {@code machine} can spare. */
     public static Builder builder(Path data, List<String> coordinators, Machine machine) {
         return new Builder(data, coordinators, machine);
     }
 
-    /** Changes the usual values one by one. */
+    /** Overrides individual defaults. */
     public static final class Builder {
         private final Path data;
         private final List<String> coordinators;
@@ -102,28 +104,28 @@ public record WorkerOptions(
         private @Nullable Path libraryDirectory;
         private @Nullable Path home;
         private GpuOffload gpu = GpuOffload.OFF;
-        private boolean ownProcess;
+        private boolean dedicatedProcess;
         private long decodeBytesPerSecond;
         private @Nullable InetSocketAddress metrics;
         private String software = "dev";
-        private RelayMode relaying = RelayMode.AUTO;
+        private RelayMode relayMode = RelayMode.AUTO;
         private String owner = "";
-        private @Nullable JoinToken joining;
+        private @Nullable JoinToken joinToken;
 
         private Builder(Path data, List<String> coordinators, Machine machine) {
             this.data = data;
             this.coordinators = coordinators;
-            this.memoryBytes = machine.sensibleMemoryBytes();
+            this.memoryBytes = machine.defaultLentBytes();
             this.threads = machine.cores();
         }
 
-        /** The worker's id; null: the one in the data directory. */
+        /** Sets the worker's id; null for the one in the data directory. */
         public Builder name(@Nullable String value) {
             name = value;
             return this;
         }
 
-        /** Listens there, and is reached by others under {@code advertised}. */
+        /** Sets the listen address and port, and the host that peers connect to. */
         public Builder address(String host, int value, String advertised) {
             bindHost = host;
             port = value;
@@ -141,7 +143,9 @@ public record WorkerOptions(
             return this;
         }
 
-        /** Disk space for hidden states of running sessions; 0: they stay in memory. */
+        /**
+         * Sets the disk space for the hidden states of running sessions; 0 keeps them in memory.
+         */
         public Builder logDiskBytes(long value) {
             logDiskBytes = value;
             return this;
@@ -152,33 +156,39 @@ public record WorkerOptions(
             return this;
         }
 
-        /** The best first; empty: F32 on this machine, else F16. */
+        /**
+         * Sets the codecs in order of preference; if empty, F32 on this machine and F16 otherwise.
+         */
         public Builder codecs(List<HiddenCodec> value) {
             codecs = value;
             return this;
         }
 
-        /** Computes with this llama.cpp; null: with the one that comes along. */
+        /** Sets the llama.cpp directory; null for the bundled release. */
         public Builder library(@Nullable Path directory) {
             libraryDirectory = directory;
             return this;
         }
 
-        /** What goes to a graphics card; nothing, unless this says so. */
+        /** Sets the GPU offload, which is off by default. */
         public Builder gpu(GpuOffload value) {
             gpu = value;
             return this;
         }
 
         /**
-         * The process is there for this worker alone: it begins anew if a card's driver ends it.
+         * Declares that the process runs only this worker, so it may restart if a GPU driver
+         * crashes it.
          */
-        public Builder ownProcess() {
-            ownProcess = true;
+        public Builder dedicatedProcess() {
+            dedicatedProcess = true;
             return this;
         }
 
-        /** Where the llama.cpp that comes along is; null: only an old one comes along. */
+        /**
+         * Sets the distribution directory with the bundled llama.cpp; if null, only an old release
+         * is available.
+         */
         public Builder home(@Nullable Path distribution) {
             home = distribution;
             return this;
@@ -190,7 +200,7 @@ public record WorkerOptions(
             return this;
         }
 
-        /** Shows metrics there; null: nowhere. */
+        /** Sets the address for Prometheus metrics; null disables them. */
         public Builder metrics(@Nullable InetSocketAddress value) {
             metrics = value;
             return this;
@@ -201,28 +211,27 @@ public record WorkerOptions(
             return this;
         }
 
-        /** When it is reached through coordinators. */
-        public Builder relaying(RelayMode value) {
-            relaying = value;
+        public Builder relayMode(RelayMode value) {
+            relayMode = value;
             return this;
         }
 
-        /** The account that it earns for; empty: one of its own. */
+        /** Sets the account that receives the earnings; empty for the worker's own account. */
         public Builder owner(String value) {
             owner = value;
             return this;
         }
 
-        /** Joins a co-operative with this token first; null: not. */
-        public Builder joining(@Nullable JoinToken value) {
-            joining = value;
+        /** Sets the token for joining a co-operative at startup; null for none. */
+        public Builder joinToken(@Nullable JoinToken value) {
+            joinToken = value;
             return this;
         }
 
         /**
-         * Checks and makes the options.
+         * Builds the options.
          *
-         * @throws IllegalArgumentException in a sentence that names the option
+         * @throws IllegalArgumentException naming the invalid option
          */
         public WorkerOptions build() {
             return new WorkerOptions(
@@ -240,19 +249,19 @@ public record WorkerOptions(
                     libraryDirectory,
                     home,
                     gpu,
-                    ownProcess,
+                    dedicatedProcess,
                     decodeBytesPerSecond,
                     metrics,
                     software,
-                    relaying,
+                    relayMode,
                     owner,
-                    joining);
+                    joinToken);
         }
     }
 
-    private static void require(boolean holds, String sentence) {
-        if (!holds) {
-            throw new IllegalArgumentException(sentence);
+    private static void require(boolean condition, String message) {
+        if (!condition) {
+            throw new IllegalArgumentException(message);
         }
     }
 }

@@ -1,6 +1,6 @@
 /**
- * A donor's worker: it attaches to the coordinators, reconciles what they ask with what it hosts,
- * and wires fetching, loading, the ring and the head together.
+ * The worker process: connects to the coordinators, reconciles their assignments with its hosted
+ * shards, and wires together fetching, loading, the ring and the head.
  */
 @NullMarked
 package coop.sahkar.worker.agent;

@@ -6,10 +6,10 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a call gives.
+ * The evaluated arguments of a call.
  *
- * @param positional by their place
- * @param named by their names
+ * @param positional positional arguments
+ * @param named keyword arguments
  */
 record Arguments(List<Object> positional, Map<String, Object> named) {
     static final Arguments NONE = new Arguments(List.of(), Map.of());
@@ -18,54 +18,54 @@ record Arguments(List<Object> positional, Map<String, Object> named) {
         return positional.size();
     }
 
-    /** One that may stand at its place or be named; null if it does neither. */
-    @Nullable Object find(int place, String name) {
-        return place < positional.size() ? positional.get(place) : named.get(name);
+    /** Returns an argument passed by position or by keyword; null if absent. */
+    @Nullable Object find(int index, String name) {
+        return index < positional.size() ? positional.get(index) : named.get(name);
     }
 
-    Object get(int place, String name, Object otherwise) {
-        Object given = find(place, name);
-        return given == null ? otherwise : given;
+    Object get(int index, String name, Object fallback) {
+        Object value = find(index, name);
+        return value == null ? fallback : value;
     }
 
-    Object require(int place, String name) {
-        Object given = find(place, name);
-        if (given == null) {
+    Object require(int index, String name) {
+        Object value = find(index, name);
+        if (value == null) {
             throw TemplateException.failed("the argument '%s' is missing", name);
         }
-        return given;
+        return value;
     }
 
-    boolean flag(int place, String name) {
-        return Values.truth(get(place, name, false));
+    boolean flag(int index, String name) {
+        return Values.isTruthy(get(index, name, false));
     }
 
-    int whole(int place, String name, int otherwise) {
-        return Values.index(get(place, name, (long) otherwise));
+    int integer(int index, String name, int fallback) {
+        return Values.toInt(get(index, name, (long) fallback));
     }
 
-    /** Null where there is none, or {@code none}. */
-    @Nullable String text(int place, String name) {
-        Object given = find(place, name);
-        return given == null || given == None.NONE ? null : Values.text(given);
+    /** Returns a string argument; null if it is absent or {@code none}. */
+    @Nullable String text(int index, String name) {
+        Object value = find(index, name);
+        return value == null || value == None.NONE ? null : Values.text(value);
     }
 
-    /** Without the first few of those that stand at their place. */
-    Arguments after(int count) {
+    /** Returns these arguments without the first {@code count} positional ones. */
+    Arguments skip(int count) {
         return new Arguments(positional.subList(count, positional.size()), named);
     }
 
     Arguments with(String name, Object value) {
-        Map<String, Object> more = new LinkedHashMap<>(named);
-        more.put(name, value);
-        return new Arguments(positional, more);
+        Map<String, Object> copy = new LinkedHashMap<>(named);
+        copy.put(name, value);
+        return new Arguments(positional, copy);
     }
 
-    /** Fails where a call gives more than is known. */
-    void expect(String function, int most, String... names) {
-        if (positional.size() > most) {
+    /** Throws on too many positional arguments or an unknown keyword. */
+    void expect(String function, int maxPositional, String... names) {
+        if (positional.size() > maxPositional) {
             throw TemplateException.failed(
-                    "%s takes %d arguments, not %d", function, most, positional.size());
+                    "%s takes %d arguments, not %d", function, maxPositional, positional.size());
         }
         for (String name : named.keySet()) {
             if (!List.of(names).contains(name)) {

@@ -1,51 +1,55 @@
 package coop.sahkar.worker.chattemplate;
 
-/** What stands for what behind a backslash in a quoted text. */
+/** Decodes backslash escapes in string literals. */
 final class Escapes {
-    private static final String PLAIN = "\\'\"abfnrtv";
-    private static final String MEANT = "\\'\"\u0007\b\f\n\r\t\u000b";
+    private static final String ESCAPE_LETTERS = "\\'\"abfnrtv";
+    private static final String ESCAPE_VALUES = "\\'\"\u0007\b\f\n\r\t\u000b";
 
     private Escapes() {}
 
-    static String resolve(String written, int line) {
-        if (written.indexOf('\\') < 0) {
-            return written;
+    static String unescape(String literal, int line) {
+        if (literal.indexOf('\\') < 0) {
+            return literal;
         }
-        StringBuilder text = new StringBuilder(written.length());
-        int at = 0;
-        while (at < written.length()) {
-            char c = written.charAt(at++);
-            if (c != '\\' || at == written.length()) {
+        StringBuilder text = new StringBuilder(literal.length());
+        int position = 0;
+        while (position < literal.length()) {
+            char c = literal.charAt(position++);
+            if (c != '\\' || position == literal.length()) {
                 text.append(c);
                 continue;
             }
-            char kind = written.charAt(at++);
-            int plain = PLAIN.indexOf(kind);
+            char kind = literal.charAt(position++);
+            int simpleIndex = ESCAPE_LETTERS.indexOf(kind);
             int hexDigits = kind == 'x' ? 2 : kind == 'u' ? 4 : kind == 'U' ? 8 : 0;
-            if (plain >= 0) {
-                text.append(MEANT.charAt(plain));
-            } else if (kind == 'N' && written.startsWith("{", at) && written.indexOf('}', at) > 0) {
-                int end = written.indexOf('}', at);
-                text.appendCodePoint(named(written.substring(at + 1, end), line));
-                at = end + 1;
+            if (simpleIndex >= 0) {
+                text.append(ESCAPE_VALUES.charAt(simpleIndex));
+            } else if (kind == 'N'
+                    && literal.startsWith("{", position)
+                    && literal.indexOf('}', position) > 0) {
+                int end = literal.indexOf('}', position);
+                text.appendCodePoint(named(literal.substring(position + 1, end), line));
+                position = end + 1;
             } else if (hexDigits > 0) {
-                text.appendCodePoint(hex(written, at, hexDigits, line));
-                at += hexDigits;
+                text.appendCodePoint(hex(literal, position, hexDigits, line));
+                position += hexDigits;
             } else if (kind >= '0' && kind <= '7') {
-                int end = at;
-                while (end < written.length() && end < at + 2 && octal(written.charAt(end))) {
+                int end = position;
+                while (end < literal.length()
+                        && end < position + 2
+                        && isOctal(literal.charAt(end))) {
                     end++;
                 }
-                text.append((char) Integer.parseInt(written, at - 1, end, 8));
-                at = end;
-            } else if (kind != '\n') { // a break behind a backslash joins two lines
+                text.append((char) Integer.parseInt(literal, position - 1, end, 8));
+                position = end;
+            } else if (kind != '\n') { // backslash-newline is a line continuation
                 text.append('\\').append(kind);
             }
         }
         return text.toString();
     }
 
-    private static boolean octal(char c) {
+    private static boolean isOctal(char c) {
         return c >= '0' && c <= '7';
     }
 
@@ -57,14 +61,14 @@ final class Escapes {
         }
     }
 
-    private static int hex(String written, int at, int digits, int line) {
+    private static int hex(String literal, int position, int digits, int line) {
         try {
-            int codePoint = Integer.parseInt(written, at, at + digits, 16);
+            int codePoint = Integer.parseInt(literal, position, position + digits, 16);
             if (Character.isValidCodePoint(codePoint)) {
                 return codePoint;
             }
         } catch (NumberFormatException | IndexOutOfBoundsException e) {
-            // falls through to the one sentence for all of these
+            // reported below
         }
         throw TemplateException.syntax(line, "a quoted text has an escape that stands for nothing");
     }

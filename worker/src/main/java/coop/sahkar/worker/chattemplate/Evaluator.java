@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** Finds the values of expressions. */
+/** Evaluates expressions. */
 final class Evaluator {
     private final RenderBudget budget;
     private final Operators operators;
@@ -21,55 +21,57 @@ final class Evaluator {
         this.filters = new Filters(operators, access);
     }
 
-    Object value(Expression expression, Scope scope) {
+    Object evaluate(Expression expression, Scope scope) {
         budget.step();
         budget.enter();
         Object value =
                 switch (expression) {
                     case Expression.Constant constant -> constant.value();
                     case Expression.Name name -> scope.get(name.name());
-                    case Expression.ListOf list -> values(list.items(), scope);
-                    case Expression.TupleOf tuple -> new Tuple(values(tuple.items(), scope));
+                    case Expression.ListOf list -> evaluateAll(list.items(), scope);
+                    case Expression.TupleOf tuple -> new Tuple(evaluateAll(tuple.items(), scope));
                     case Expression.DictOf dict -> dict(dict, scope);
                     case Expression.Attribute part ->
-                            access.attribute(value(part.of(), scope), part.name());
+                            access.attribute(evaluate(part.target(), scope), part.name());
                     case Expression.Item part ->
-                            access.item(value(part.of(), scope), value(part.index(), scope));
+                            access.item(
+                                    evaluate(part.target(), scope), evaluate(part.index(), scope));
                     case Expression.Slice slice ->
                             access.slice(
-                                    value(slice.of(), scope),
-                                    optional(slice.from(), scope),
-                                    optional(slice.to(), scope),
-                                    optional(slice.step(), scope));
+                                    evaluate(slice.target(), scope),
+                                    evaluateOptional(slice.from(), scope),
+                                    evaluateOptional(slice.to(), scope),
+                                    evaluateOptional(slice.step(), scope));
                     case Expression.Call call ->
-                            call(value(call.function(), scope), arguments(call.given(), scope));
+                            call(evaluate(call.function(), scope), arguments(call.args(), scope));
                     case Expression.Filter filter ->
                             filters.apply(
                                     filter.name(),
-                                    value(filter.of(), scope),
-                                    arguments(filter.given(), scope));
+                                    evaluate(filter.operand(), scope),
+                                    arguments(filter.args(), scope));
                     case Expression.Test check ->
                             new JinjaTests(operators)
-                                    .holds(
+                                    .test(
                                             check.name(),
-                                            value(check.of(), scope),
-                                            arguments(check.given(), scope));
-                    case Expression.Sign sign -> signed(sign.minus(), value(sign.of(), scope));
+                                            evaluate(check.operand(), scope),
+                                            arguments(check.args(), scope));
+                    case Expression.Sign sign ->
+                            applySign(sign.minus(), evaluate(sign.operand(), scope));
                     case Expression.Binary binary -> binary(binary, scope);
-                    case Expression.Concat joined -> joined(joined, scope);
-                    case Expression.Comparison comparison -> compared(comparison, scope);
+                    case Expression.Concat concat -> concatenate(concat, scope);
+                    case Expression.Comparison comparison -> compare(comparison, scope);
                     case Expression.Logic logic -> {
-                        Object first = value(logic.first(), scope);
-                        yield Values.truth(first) == logic.and()
-                                ? value(logic.second(), scope)
+                        Object first = evaluate(logic.first(), scope);
+                        yield Values.isTruthy(first) == logic.and()
+                                ? evaluate(logic.second(), scope)
                                 : first;
                     }
-                    case Expression.Not not -> !Values.truth(value(not.of(), scope));
-                    case Expression.Conditional choice -> {
-                        if (Values.truth(value(choice.test(), scope))) {
-                            yield value(choice.then(), scope);
+                    case Expression.Not not -> !Values.isTruthy(evaluate(not.operand(), scope));
+                    case Expression.Conditional conditional -> {
+                        if (Values.isTruthy(evaluate(conditional.test(), scope))) {
+                            yield evaluate(conditional.then(), scope);
                         }
-                        Object otherwise = optional(choice.otherwise(), scope);
+                        Object otherwise = evaluateOptional(conditional.otherwise(), scope);
                         yield otherwise != null
                                 ? otherwise
                                 : new Undefined("a condition without 'else' did not hold");
@@ -79,14 +81,14 @@ final class Evaluator {
         return value;
     }
 
-    private @Nullable Object optional(@Nullable Expression expression, Scope scope) {
-        return expression == null ? null : value(expression, scope);
+    private @Nullable Object evaluateOptional(@Nullable Expression expression, Scope scope) {
+        return expression == null ? null : evaluate(expression, scope);
     }
 
-    private List<Object> values(List<Expression> expressions, Scope scope) {
+    private List<Object> evaluateAll(List<Expression> expressions, Scope scope) {
         List<Object> values = new ArrayList<>(expressions.size());
         for (Expression expression : expressions) {
-            values.add(value(expression, scope));
+            values.add(evaluate(expression, scope));
         }
         return values;
     }
@@ -94,22 +96,22 @@ final class Evaluator {
     private Map<Object, Object> dict(Expression.DictOf dict, Scope scope) {
         Map<Object, Object> map = new LinkedHashMap<>();
         for (Map.Entry<Expression, Expression> entry : dict.entries()) {
-            Object key = Operators.key(value(entry.getKey(), scope));
-            map.put(key, value(entry.getValue(), scope));
+            Object key = Operators.key(evaluate(entry.getKey(), scope));
+            map.put(key, evaluate(entry.getValue(), scope));
         }
         return map;
     }
 
-    Arguments arguments(CallArguments given, Scope scope) {
-        List<Object> positional = values(given.positional(), scope);
-        if (given.all() != null) {
-            positional.addAll(Values.items(value(given.all(), scope)));
+    Arguments arguments(CallArguments args, Scope scope) {
+        List<Object> positional = evaluateAll(args.positional(), scope);
+        if (args.varargs() != null) {
+            positional.addAll(Values.items(evaluate(args.varargs(), scope)));
         }
         Map<String, Object> named = new LinkedHashMap<>();
-        for (Map.Entry<String, Expression> each : given.named()) {
-            named.put(each.getKey(), value(each.getValue(), scope));
+        for (Map.Entry<String, Expression> each : args.named()) {
+            named.put(each.getKey(), evaluate(each.getValue(), scope));
         }
-        if (given.allNamed() != null && value(given.allNamed(), scope) instanceof Map<?, ?> map) {
+        if (args.kwargs() != null && evaluate(args.kwargs(), scope) instanceof Map<?, ?> map) {
             map.forEach((name, value) -> named.put(Values.text(name), value));
         }
         return new Arguments(positional, named);
@@ -117,49 +119,54 @@ final class Evaluator {
 
     static Object call(Object function, Arguments arguments) {
         return switch (function) {
-            case Function known -> known.call(arguments);
+            case Function callable -> callable.call(arguments);
             case Undefined undefined -> throw undefined.failure();
-            default -> throw TemplateException.failed("%s cannot be called", Values.type(function));
+            default ->
+                    throw TemplateException.failed(
+                            "%s cannot be called", Values.typeName(function));
         };
     }
 
-    private static Object signed(boolean minus, Object value) {
+    private static Object applySign(boolean minus, Object value) {
         if (value instanceof Double number) {
             return minus ? -number : number;
         }
-        long number = Values.whole(value);
+        long number = Values.toLong(value);
         return minus ? -number : number;
     }
 
-    /** Goes down to the first of many parts without a call for each: templates add long rows. */
+    /**
+     * Evaluates a left-nested chain iteratively, because templates contain very long {@code +}
+     * chains.
+     */
     private Object binary(Expression.Binary last, Scope scope) {
-        List<Expression.Binary> row = new ArrayList<>();
+        List<Expression.Binary> chain = new ArrayList<>();
         Expression first = last;
         while (first instanceof Expression.Binary binary) {
-            row.add(binary);
+            chain.add(binary);
             first = binary.first();
         }
-        Object value = value(first, scope);
-        for (Expression.Binary next : row.reversed()) {
-            Object second = value(next.second(), scope);
+        Object value = evaluate(first, scope);
+        for (Expression.Binary next : chain.reversed()) {
+            Object second = evaluate(next.second(), scope);
             value = operators.binary(next.operator(), value, second);
         }
         return value;
     }
 
-    private Object joined(Expression.Concat joined, Scope scope) {
+    private Object concatenate(Expression.Concat concat, Scope scope) {
         StringBuilder text = new StringBuilder();
-        for (Expression part : joined.parts()) {
-            text.append(PythonText.of(value(part, scope)));
-            budget.text(text.length());
+        for (Expression part : concat.parts()) {
+            text.append(PythonText.str(evaluate(part, scope)));
+            budget.chargeText(text.length());
         }
         return text.toString();
     }
 
-    private Object compared(Expression.Comparison comparison, Scope scope) {
-        Object first = value(comparison.first(), scope);
+    private Object compare(Expression.Comparison comparison, Scope scope) {
+        Object first = evaluate(comparison.first(), scope);
         for (Expression.ComparisonOperand other : comparison.others()) {
-            Object second = value(other.value(), scope);
+            Object second = evaluate(other.value(), scope);
             if (!operators.compare(other.operator(), first, second)) {
                 return false;
             }

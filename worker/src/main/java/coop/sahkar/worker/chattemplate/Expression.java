@@ -4,12 +4,12 @@ import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** What has a value. */
+/** An expression node of a template's syntax tree. */
 sealed interface Expression {
-    /** A number, a text, true, false or none. */
+    /** A number, string, boolean or {@code none} literal. */
     record Constant(Object value) implements Expression {}
 
-    /** What a name stands for. */
+    /** A variable reference. */
     record Name(String name) implements Expression {}
 
     /** {@code [a, b]} */
@@ -21,33 +21,33 @@ sealed interface Expression {
     /** {@code {key: value}} */
     record DictOf(List<Map.Entry<Expression, Expression>> entries) implements Expression {}
 
-    /** {@code of.name} */
-    record Attribute(Expression of, String name) implements Expression {}
+    /** {@code target.name} */
+    record Attribute(Expression target, String name) implements Expression {}
 
-    /** {@code of[index]} */
-    record Item(Expression of, Expression index) implements Expression {}
+    /** {@code target[index]} */
+    record Item(Expression target, Expression index) implements Expression {}
 
-    /** {@code of[from:to:step]} */
+    /** {@code target[from:to:step]} */
     record Slice(
-            Expression of,
+            Expression target,
             @Nullable Expression from,
             @Nullable Expression to,
             @Nullable Expression step)
             implements Expression {}
 
     /** {@code function(…)} */
-    record Call(Expression function, CallArguments given) implements Expression {}
+    record Call(Expression function, CallArguments args) implements Expression {}
 
-    /** {@code of | name(…)} */
-    record Filter(Expression of, String name, CallArguments given) implements Expression {}
+    /** {@code operand | name(…)} */
+    record Filter(Expression operand, String name, CallArguments args) implements Expression {}
 
-    /** {@code of is name(…)} */
-    record Test(Expression of, String name, CallArguments given) implements Expression {}
+    /** {@code operand is name(…)} */
+    record Test(Expression operand, String name, CallArguments args) implements Expression {}
 
-    /** {@code -of}, {@code +of} */
-    record Sign(boolean minus, Expression of) implements Expression {}
+    /** {@code -operand}, {@code +operand} */
+    record Sign(boolean minus, Expression operand) implements Expression {}
 
-    /** {@code first + second}, and what else reckons with two values. */
+    /** {@code first + second} and the other binary arithmetic operators. */
     record Binary(String operator, Expression first, Expression second) implements Expression {}
 
     /** {@code a ~ b ~ c} */
@@ -56,30 +56,30 @@ sealed interface Expression {
     /** {@code first < second < third}: each value is compared with the next. */
     record Comparison(Expression first, List<ComparisonOperand> others) implements Expression {}
 
-    /** {@code and}, {@code or}: the value that decides. */
+    /** {@code and}, {@code or}: short-circuits and yields the deciding operand. */
     record Logic(boolean and, Expression first, Expression second) implements Expression {}
 
-    /** {@code not of} */
-    record Not(Expression of) implements Expression {}
+    /** {@code not operand} */
+    record Not(Expression operand) implements Expression {}
 
     /** {@code then if test else otherwise} */
     record Conditional(Expression test, Expression then, @Nullable Expression otherwise)
             implements Expression {}
 
-    /** What stands behind a comparison's operator. */
+    /** A comparison operator and its right-hand operand. */
     record ComparisonOperand(String operator, Expression value) {}
 
     /**
-     * What a call gives, as it is written.
+     * The unevaluated arguments of a call.
      *
-     * @param all what stands behind {@code *}
-     * @param allNamed what stands behind {@code **}
+     * @param varargs the {@code *args} expression
+     * @param kwargs the {@code **kwargs} expression
      */
     record CallArguments(
             List<Expression> positional,
             List<Map.Entry<String, Expression>> named,
-            @Nullable Expression all,
-            @Nullable Expression allNamed) {
-        static final CallArguments NOTHING = new CallArguments(List.of(), List.of(), null, null);
+            @Nullable Expression varargs,
+            @Nullable Expression kwargs) {
+        static final CallArguments EMPTY = new CallArguments(List.of(), List.of(), null, null);
     }
 }

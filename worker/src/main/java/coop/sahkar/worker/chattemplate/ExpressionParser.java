@@ -8,14 +8,17 @@ import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Reads expressions; what binds tighter stands further down. */
+/**
+ * A recursive-descent parser for expressions; methods are ordered from lowest to highest
+ * precedence.
+ */
 final class ExpressionParser {
     private static final Set<String> COMPARISONS = Set.of("==", "!=", "<", "<=", ">", ">=");
 
-    /** What a test's argument does not begin with, if it has no parentheses. */
-    private static final Set<String> NO_ARGUMENT = Set.of("else", "or", "and", "is");
+    /** Keywords that cannot start a test's argument when it has no parentheses. */
+    private static final Set<String> ARGUMENT_STOP_WORDS = Set.of("else", "or", "and", "is");
 
-    /** Parentheses within parentheses, and so on. */
+    /** Maximum expression nesting. */
     private static final int MAX_DEPTH = 100;
 
     private final TokenReader in;
@@ -25,19 +28,21 @@ final class ExpressionParser {
         this.in = in;
     }
 
-    /** One value, or several with commas between them, which are a tuple. */
+    /** Parses one expression, or several comma-separated ones as a tuple. */
     Expression tuple() {
         return tuple(true);
     }
 
-    /** The same where an {@code if} behind it means something else. */
+    /**
+     * Like {@link #tuple()}, but does not treat a following {@code if} as a conditional expression.
+     */
     Expression tupleBeforeIf() {
         return tuple(false);
     }
 
     private Expression tuple(boolean conditional) {
         Expression first = conditional ? expression() : or();
-        if (!in.now().is(",")) {
+        if (!in.current().is(",")) {
             return first;
         }
         List<Expression> items = new ArrayList<>(List.of(first));
@@ -51,16 +56,17 @@ final class ExpressionParser {
     }
 
     private boolean endsTuple() {
-        Token now = in.now();
-        return now.kind() == Token.Kind.BLOCK_END
-                || now.kind() == Token.Kind.PRINT_END
-                || now.is(")")
-                || now.is("recursive");
+        Token current = in.current();
+        return current.kind() == Token.Kind.BLOCK_END
+                || current.kind() == Token.Kind.PRINT_END
+                || current.is(")")
+                || current.is("recursive");
     }
 
     Expression expression() {
         if (++depth > MAX_DEPTH) {
-            throw TemplateException.syntax(in.now().line(), "an expression is nested too deeply");
+            throw TemplateException.syntax(
+                    in.current().line(), "an expression is nested too deeply");
         }
         Expression value = or();
         while (in.skip("if")) {
@@ -89,12 +95,12 @@ final class ExpressionParser {
     }
 
     private Expression not() {
-        int times = 0;
+        int negations = 0;
         while (in.skip("not")) {
-            times++;
+            negations++;
         }
         Expression value = comparison();
-        for (; times > 0; times--) {
+        for (; negations > 0; negations--) {
             value = new Expression.Not(value);
         }
         return value;
@@ -104,11 +110,12 @@ final class ExpressionParser {
         Expression first = sum();
         List<Expression.ComparisonOperand> others = new ArrayList<>();
         while (true) {
-            if (in.now().kind() == Token.Kind.OPERATOR && COMPARISONS.contains(in.now().text())) {
+            if (in.current().kind() == Token.Kind.OPERATOR
+                    && COMPARISONS.contains(in.current().text())) {
                 others.add(new Expression.ComparisonOperand(in.next().text(), sum()));
             } else if (in.skip("in")) {
                 others.add(new Expression.ComparisonOperand("in", sum()));
-            } else if (in.now().is("not") && in.following().is("in")) {
+            } else if (in.current().is("not") && in.peek().is("in")) {
                 in.next();
                 in.next();
                 others.add(new Expression.ComparisonOperand("not in", sum()));
@@ -119,16 +126,16 @@ final class ExpressionParser {
     }
 
     private Expression sum() {
-        Expression value = joined();
-        while (in.now().is("+") || in.now().is("-")) {
-            value = new Expression.Binary(in.next().text(), value, joined());
+        Expression value = concat();
+        while (in.current().is("+") || in.current().is("-")) {
+            value = new Expression.Binary(in.next().text(), value, concat());
         }
         return value;
     }
 
-    private Expression joined() {
+    private Expression concat() {
         Expression first = product();
-        if (!in.now().is("~")) {
+        if (!in.current().is("~")) {
             return first;
         }
         List<Expression> parts = new ArrayList<>(List.of(first));
@@ -140,38 +147,41 @@ final class ExpressionParser {
 
     private Expression product() {
         Expression value = power();
-        while (in.now().is("*") || in.now().is("/") || in.now().is("//") || in.now().is("%")) {
+        while (in.current().is("*")
+                || in.current().is("/")
+                || in.current().is("//")
+                || in.current().is("%")) {
             value = new Expression.Binary(in.next().text(), value, power());
         }
         return value;
     }
 
     private Expression power() {
-        Expression value = signed(true);
+        Expression value = unary(true);
         while (in.skip("**")) {
-            value = new Expression.Binary("**", value, signed(true));
+            value = new Expression.Binary("**", value, unary(true));
         }
         return value;
     }
 
-    private Expression signed(boolean filtered) {
+    private Expression unary(boolean allowFilters) {
         Expression value;
-        if (in.now().is("-") || in.now().is("+")) {
+        if (in.current().is("-") || in.current().is("+")) {
             if (++depth > MAX_DEPTH) {
-                throw TemplateException.syntax(in.now().line(), "too many signs");
+                throw TemplateException.syntax(in.current().line(), "too many signs");
             }
             boolean minus = in.next().is("-");
-            value = new Expression.Sign(minus, signed(false));
+            value = new Expression.Sign(minus, unary(false));
             depth--;
         } else {
             value = primary();
         }
-        value = parts(value);
-        return filtered ? filtered(value) : value;
+        value = postfix(value);
+        return allowFilters ? filtersAndTests(value) : value;
     }
 
     private Expression primary() {
-        Token token = in.now();
+        Token token = in.current();
         return switch (token.kind()) {
             case NAME -> {
                 in.next();
@@ -184,19 +194,19 @@ final class ExpressionParser {
             }
             case STRING -> {
                 StringBuilder text = new StringBuilder();
-                while (in.now().kind() == Token.Kind.STRING) {
+                while (in.current().kind() == Token.Kind.STRING) {
                     text.append(in.next().text());
                 }
                 yield new Expression.Constant(text.toString());
             }
-            case INTEGER -> new Expression.Constant(whole(in.next()));
+            case INTEGER -> new Expression.Constant(integer(in.next()));
             case FLOAT -> new Expression.Constant(Double.parseDouble(in.next().text()));
             case OPERATOR -> bracketed(token);
             default -> throw in.unexpected("a value");
         };
     }
 
-    private static Object whole(Token token) {
+    private static Object integer(Token token) {
         BigInteger number = new BigInteger(token.text());
         return number.bitLength() < Long.SIZE ? (Object) number.longValue() : number;
     }
@@ -217,7 +227,7 @@ final class ExpressionParser {
                 List<Expression> items = new ArrayList<>();
                 while (!in.skip("]")) {
                     items.add(expression());
-                    if (!in.now().is("]")) {
+                    if (!in.current().is("]")) {
                         in.expect(",");
                     }
                 }
@@ -230,7 +240,7 @@ final class ExpressionParser {
                     Expression key = expression();
                     in.expect(":");
                     entries.add(Map.entry(key, expression()));
-                    if (!in.now().is("}")) {
+                    if (!in.current().is("}")) {
                         in.expect(",");
                     }
                 }
@@ -240,127 +250,128 @@ final class ExpressionParser {
         };
     }
 
-    /** Attributes, items and calls behind a value. */
-    private Expression parts(Expression of) {
-        Expression value = of;
+    /** Parses attribute accesses, subscripts and calls after a value. */
+    private Expression postfix(Expression operand) {
+        Expression value = operand;
         while (true) {
             if (in.skip(".")) {
                 value =
-                        in.now().kind() == Token.Kind.INTEGER
+                        in.current().kind() == Token.Kind.INTEGER
                                 ? new Expression.Item(
-                                        value, new Expression.Constant(whole(in.next())))
+                                        value, new Expression.Constant(integer(in.next())))
                                 : new Expression.Attribute(value, in.name());
             } else if (in.skip("[")) {
                 value = subscript(value);
-            } else if (in.now().is("(")) {
-                value = new Expression.Call(value, given());
+            } else if (in.current().is("(")) {
+                value = new Expression.Call(value, arguments());
             } else {
                 return value;
             }
         }
     }
 
-    private Expression subscript(Expression of) {
-        Expression from = in.now().is(":") ? null : expression();
+    private Expression subscript(Expression operand) {
+        Expression from = in.current().is(":") ? null : expression();
         if (from != null && in.skip("]")) {
-            return new Expression.Item(of, from);
+            return new Expression.Item(operand, from);
         }
-        if (from != null && in.now().is(",")) {
-            List<Expression> several = new ArrayList<>(List.of(from));
-            while (in.skip(",") && !in.now().is("]")) {
-                several.add(expression());
+        if (from != null && in.current().is(",")) {
+            List<Expression> indices = new ArrayList<>(List.of(from));
+            while (in.skip(",") && !in.current().is("]")) {
+                indices.add(expression());
             }
             in.expect("]");
-            return new Expression.Item(of, new Expression.TupleOf(several));
+            return new Expression.Item(operand, new Expression.TupleOf(indices));
         }
         in.expect(":");
         Expression to = bound();
         Expression step = in.skip(":") ? bound() : null;
         in.expect("]");
-        return new Expression.Slice(of, from, to, step);
+        return new Expression.Slice(operand, from, to, step);
     }
 
     private @Nullable Expression bound() {
-        return in.now().is(":") || in.now().is("]") ? null : expression();
+        return in.current().is(":") || in.current().is("]") ? null : expression();
     }
 
-    /** Filters, tests and calls behind a value with all of its parts. */
-    private Expression filtered(Expression of) {
-        Expression value = of;
+    /** Parses filters, tests and calls after a postfix expression. */
+    private Expression filtersAndTests(Expression operand) {
+        Expression value = operand;
         while (true) {
-            if (in.now().is("|")) {
+            if (in.current().is("|")) {
                 value = filters(value);
             } else if (in.skip("is")) {
-                value = check(value);
-            } else if (in.now().is("(")) {
-                value = new Expression.Call(value, given());
+                value = test(value);
+            } else if (in.current().is("(")) {
+                value = new Expression.Call(value, arguments());
             } else {
                 return value;
             }
         }
     }
 
-    /** One filter after the other. */
-    Expression filters(Expression of) {
-        Expression value = of;
+    /** Parses a chain of filters. */
+    Expression filters(Expression operand) {
+        Expression value = operand;
         while (in.skip("|")) {
             value = filter(value);
         }
         return value;
     }
 
-    /** A filter, behind its stroke. */
-    Expression filter(Expression of) {
+    /** Parses one filter, after its {@code |}. */
+    Expression filter(Expression operand) {
         String name = in.name();
-        return new Expression.Filter(of, name, in.now().is("(") ? given() : CallArguments.NOTHING);
+        return new Expression.Filter(
+                operand, name, in.current().is("(") ? arguments() : CallArguments.EMPTY);
     }
 
-    private Expression check(Expression of) {
+    private Expression test(Expression operand) {
         boolean negated = in.skip("not");
         String name = in.name();
-        CallArguments given = CallArguments.NOTHING;
-        Token now = in.now();
-        if (now.is("(")) {
-            given = given();
-        } else if (beginsArgument(now)) {
-            given = new CallArguments(List.of(parts(primary())), List.of(), null, null);
+        CallArguments arguments = CallArguments.EMPTY;
+        Token current = in.current();
+        if (current.is("(")) {
+            arguments = arguments();
+        } else if (beginsArgument(current)) {
+            arguments = new CallArguments(List.of(postfix(primary())), List.of(), null, null);
         }
-        Expression check = new Expression.Test(of, name, given);
-        return negated ? new Expression.Not(check) : check;
+        Expression test = new Expression.Test(operand, name, arguments);
+        return negated ? new Expression.Not(test) : test;
     }
 
     private static boolean beginsArgument(Token token) {
         return switch (token.kind()) {
-            case NAME -> !NO_ARGUMENT.contains(token.text());
+            case NAME -> !ARGUMENT_STOP_WORDS.contains(token.text());
             case STRING, INTEGER, FLOAT -> true;
             default -> token.is("[") || token.is("{");
         };
     }
 
-    CallArguments given() {
+    CallArguments arguments() {
         in.expect("(");
         List<Expression> positional = new ArrayList<>();
         List<Map.Entry<String, Expression>> named = new ArrayList<>();
-        Expression all = null;
-        Expression allNamed = null;
+        Expression varargs = null;
+        Expression kwargs = null;
         while (!in.skip(")")) {
             if (in.skip("*")) {
-                all = expression();
+                varargs = expression();
             } else if (in.skip("**")) {
-                allNamed = expression();
-            } else if (in.now().kind() == Token.Kind.NAME && in.following().is("=")) {
+                kwargs = expression();
+            } else if (in.current().kind() == Token.Kind.NAME && in.peek().is("=")) {
                 String name = in.name();
                 in.next();
                 named.add(Map.entry(name, expression()));
-            } else if (named.isEmpty() && all == null && allNamed == null) {
+            } else if (named.isEmpty() && varargs == null && kwargs == null) {
                 positional.add(expression());
             } else {
                 throw in.unexpected("a named argument");
             }
-            if (!in.now().is(")")) {
+            if (!in.current().is(")")) {
                 in.expect(",");
             }
         }
-        return new CallArguments(positional, named, all, allNamed);
+        return new CallArguments(positional, named, varargs, kwargs);
     }
 }

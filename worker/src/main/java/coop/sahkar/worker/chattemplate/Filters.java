@@ -9,12 +9,12 @@ import java.util.Map;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
-/** What stands behind {@code |}. */
+/** Jinja's built-in filters, as in {@code value | trim}. */
 final class Filters {
     private static final Pattern WORD = Pattern.compile("(?U)\\w+");
     private static final Map<String, Filter> ALL = new HashMap<>();
 
-    /** No number has digits beyond. */
+    /** A double has no digits beyond this many decimal places. */
     private static final int MAX_PLACES = 300;
 
     private final Operators operators;
@@ -22,45 +22,47 @@ final class Filters {
     private final MemberAccess access;
 
     private interface Filter {
-        Object apply(Filters filters, Object value, Arguments given);
+        Object apply(Filters filters, Object value, Arguments args);
     }
 
     static {
         ALL.put("abs", (_, value, _) -> absolute(value));
         ALL.put(
                 "attr",
-                (f, value, given) ->
-                        f.access.ownOrMissing(value, Values.text(given.require(0, "name"))));
-        ALL.put("capitalize", (f, value, given) -> f.text("capitalize", value, given));
-        ALL.put("center", (f, value, given) -> f.centered(value, given));
+                (f, value, args) ->
+                        f.access.builtinOrUndefined(value, Values.text(args.require(0, "name"))));
+        ALL.put("capitalize", (f, value, args) -> f.callStringMethod("capitalize", value, args));
+        ALL.put("center", (f, value, args) -> f.center(value, args));
         ALL.put("count", (_, value, _) -> (long) Values.length(value));
         ALL.put("length", (_, value, _) -> (long) Values.length(value));
-        ALL.put("d", Filters::otherwise);
-        ALL.put("default", Filters::otherwise);
-        ALL.put("e", (_, value, _) -> Markup.escaped(value));
-        ALL.put("escape", (_, value, _) -> Markup.escaped(value));
-        ALL.put("float", (_, value, given) -> real(value, given.get(0, "default", 0.0)));
-        ALL.put("format", (f, value, given) -> f.formatted(value, given));
-        ALL.put("indent", Filters::indented);
-        ALL.put("int", (_, value, given) -> whole(value, given));
+        ALL.put("d", Filters::defaultValue);
+        ALL.put("default", Filters::defaultValue);
+        ALL.put("e", (_, value, _) -> Markup.escape(value));
+        ALL.put("escape", (_, value, _) -> Markup.escape(value));
+        ALL.put("float", (_, value, args) -> toFloat(value, args.get(0, "default", 0.0)));
+        ALL.put("format", (f, value, args) -> f.format(value, args));
+        ALL.put("indent", Filters::indent);
+        ALL.put("int", (_, value, args) -> toInt(value, args));
         ALL.put("items", (f, value, _) -> f.items(value));
-        ALL.put("join", Filters::joined);
-        ALL.put("lower", (f, value, given) -> f.text("lower", value, given));
+        ALL.put("join", Filters::join);
+        ALL.put("lower", (f, value, args) -> f.callStringMethod("lower", value, args));
         ALL.put(
                 "replace",
-                (f, value, given) -> StringMethods.replace(PythonText.of(value), given, f.budget));
-        ALL.put("round", (_, value, given) -> rounded(value, given));
+                (f, value, args) -> StringMethods.replace(PythonText.str(value), args, f.budget));
+        ALL.put("round", (_, value, args) -> round(value, args));
         ALL.put(
                 "safe",
                 (_, value, _) ->
-                        value instanceof Markup ? value : new Markup(PythonText.of(value)));
-        ALL.put("string", (_, value, _) -> softText(value));
-        ALL.put("title", (_, value, _) -> titled(PythonText.of(value)));
-        ALL.put("tojson", (f, value, given) -> JsonText.of(value, given, f.operators));
-        ALL.put("trim", (f, value, given) -> f.text("strip", value, given));
-        ALL.put("truncate", (_, value, given) -> truncated(value, given));
-        ALL.put("upper", (f, value, given) -> f.text("upper", value, given));
-        ALL.put("wordcount", (_, value, _) -> WORD.matcher(PythonText.of(value)).results().count());
+                        value instanceof Markup ? value : new Markup(PythonText.str(value)));
+        ALL.put("string", (_, value, _) -> softString(value));
+        ALL.put("title", (_, value, _) -> title(PythonText.str(value)));
+        ALL.put("tojson", (f, value, args) -> JsonText.of(value, args, f.operators));
+        ALL.put("trim", (f, value, args) -> f.callStringMethod("strip", value, args));
+        ALL.put("truncate", (_, value, args) -> truncate(value, args));
+        ALL.put("upper", (f, value, args) -> f.callStringMethod("upper", value, args));
+        ALL.put(
+                "wordcount",
+                (_, value, _) -> WORD.matcher(PythonText.str(value)).results().count());
     }
 
     Filters(Operators operators, MemberAccess access) {
@@ -69,28 +71,28 @@ final class Filters {
         this.access = access;
     }
 
-    static boolean known(String name) {
-        return ALL.containsKey(name) || SequenceFilters.known(name);
+    static boolean exists(String name) {
+        return ALL.containsKey(name) || SequenceFilters.exists(name);
     }
 
-    Object apply(String name, Object value, Arguments given) {
+    Object apply(String name, Object value, Arguments args) {
         Filter filter = ALL.get(name);
         if (filter != null) {
-            return filter.apply(this, value, given);
+            return filter.apply(this, value, args);
         }
-        if (!SequenceFilters.known(name)) {
+        if (!SequenceFilters.exists(name)) {
             throw TemplateException.failed("there is no filter '%s'", name);
         }
-        return new SequenceFilters(this, access, operators).apply(name, value, given);
+        return new SequenceFilters(this, access, operators).apply(name, value, args);
     }
 
-    /** A value as text, which stays marked if it was. */
-    private static Object softText(Object value) {
-        return value instanceof Markup ? value : PythonText.of(value);
+    /** Converts a value to a string, leaving {@link Markup} unchanged. */
+    private static Object softString(Object value) {
+        return value instanceof Markup ? value : PythonText.str(value);
     }
 
-    private Object text(String method, Object value, Arguments given) {
-        return StringMethods.call(method, softText(value), given, budget);
+    private Object callStringMethod(String method, Object value, Arguments args) {
+        return StringMethods.call(method, softString(value), args, budget);
     }
 
     private Object items(Object value) {
@@ -104,68 +106,69 @@ final class Filters {
     private static Object absolute(Object value) {
         return value instanceof Double number
                 ? (Object) Math.abs(number)
-                : (Object) Math.abs(Values.whole(value));
+                : (Object) Math.abs(Values.toLong(value));
     }
 
-    private Object otherwise(Object value, Arguments given) {
+    private Object defaultValue(Object value, Arguments args) {
         boolean missing =
-                value instanceof Undefined || (given.flag(1, "boolean") && !Values.truth(value));
-        return missing ? given.get(0, "default_value", "") : value;
+                value instanceof Undefined || (args.flag(1, "boolean") && !Values.isTruthy(value));
+        return missing ? args.get(0, "default_value", "") : value;
     }
 
-    private Object centered(Object value, Arguments given) {
-        return text("center", value, new Arguments(List.of(given.get(0, "width", 80L)), Map.of()));
+    private Object center(Object value, Arguments args) {
+        return callStringMethod(
+                "center", value, new Arguments(List.of(args.get(0, "width", 80L)), Map.of()));
     }
 
-    private Object formatted(Object value, Arguments given) {
-        Object values = given.named().isEmpty() ? new Tuple(given.positional()) : named(given);
-        return StringFormatting.percent(PythonText.of(value), values, budget);
+    private Object format(Object value, Arguments args) {
+        Object values = args.named().isEmpty() ? new Tuple(args.positional()) : named(args);
+        return StringFormatting.percent(PythonText.str(value), values, budget);
     }
 
-    private static Object named(Arguments given) {
-        return new HashMap<Object, Object>(given.named());
+    private static Object named(Arguments args) {
+        return new HashMap<Object, Object>(args.named());
     }
 
-    private static Object real(Object value, Object otherwise) {
+    private static Object toFloat(Object value, Object fallback) {
         try {
             if (!Values.isText(value)) {
-                return Values.number(value);
+                return Values.toDouble(value);
             }
             String text = PythonText.strip(Values.text(value)).replace("_", "");
-            // Java would also take 1f and 1d.
+            // Unlike Python, Java would accept 1f and 1d.
             return Character.isLetter(text.isEmpty() ? 'x' : text.charAt(text.length() - 1))
-                    ? otherwise
+                    ? fallback
                     : (Object) Double.parseDouble(text);
         } catch (NumberFormatException | TemplateException e) {
-            return otherwise;
+            return fallback;
         }
     }
 
-    private static Object whole(Object value, Arguments given) {
+    private static Object toInt(Object value, Arguments args) {
         try {
             if (Values.isText(value)) {
                 String text = PythonText.strip(Values.text(value)).replace("_", "");
-                int base = given.whole(1, "base", 10);
+                int base = args.integer(1, "base", 10);
                 return base != 10 || text.indexOf('.') < 0
                         ? Long.parseLong(base == 16 ? text.replaceFirst("^0[xX]", "") : text, base)
                         : new BigDecimal(text).longValue();
             }
-            return value instanceof Double number ? number.longValue() : Values.whole(value);
+            return value instanceof Double number ? number.longValue() : Values.toLong(value);
         } catch (NumberFormatException | TemplateException e) {
-            return given.get(0, "default", 0L);
+            return args.get(0, "default", 0L);
         }
     }
 
-    private static Object rounded(Object value, Arguments given) {
-        int places = Math.clamp(given.whole(0, "precision", 0), -MAX_PLACES, MAX_PLACES);
-        double number = Values.number(value);
+    private static Object round(Object value, Arguments args) {
+        int places = Math.clamp(args.integer(0, "precision", 0), -MAX_PLACES, MAX_PLACES);
+        double number = Values.toDouble(value);
         double shift = Math.pow(10, places);
-        return switch (Values.text(given.get(1, "method", "common"))) {
+        return switch (Values.text(args.get(1, "method", "common"))) {
             case "ceil" -> Math.ceil(number * shift) / shift;
             case "floor" -> Math.floor(number * shift) / shift;
             case "common" -> {
                 if (!Double.isFinite(number) || (places >= 0 && !(value instanceof Double))) {
-                    yield value instanceof Boolean ? (Object) Values.whole(value) : value;
+                    yield value instanceof Boolean ? (Object) Values.toLong(value) : value;
                 }
                 BigDecimal rounded =
                         new BigDecimal(number).setScale(places, RoundingMode.HALF_EVEN);
@@ -177,61 +180,68 @@ final class Filters {
         };
     }
 
-    private Object joined(Object value, Arguments given) {
+    private Object join(Object value, Arguments args) {
         List<Object> items = Values.items(value);
-        Object attribute = given.get(1, "attribute", None.NONE);
+        Object attribute = args.get(1, "attribute", None.NONE);
         SequenceFilters sequences = new SequenceFilters(this, access, operators);
-        String between = PythonText.of(given.get(0, "d", ""));
+        String separator = PythonText.str(args.get(0, "d", ""));
         List<String> texts = new ArrayList<>();
         long length = 0;
         for (Object item : items) {
-            Object part = attribute == None.NONE ? item : sequences.part(item, attribute);
-            texts.add(PythonText.of(part));
-            length += texts.getLast().length() + (long) between.length();
+            Object part = attribute == None.NONE ? item : sequences.getAttribute(item, attribute);
+            texts.add(PythonText.str(part));
+            length += texts.getLast().length() + (long) separator.length();
         }
-        budget.text(length);
-        return String.join(between, texts);
+        budget.chargeText(length);
+        return String.join(separator, texts);
     }
 
-    private Object indented(Object value, Arguments given) {
-        Object width = given.get(0, "width", 4L);
-        String by =
+    private Object indent(Object value, Arguments args) {
+        Object width = args.get(0, "width", 4L);
+        String indentation =
                 Values.isText(width)
                         ? Values.text(width)
-                        : " ".repeat(Math.clamp(Values.whole(width), 0, 1000));
-        boolean blankToo = given.flag(2, "blank");
-        String text = PythonText.of(value);
+                        : " ".repeat(Math.clamp(Values.toLong(width), 0, 1000));
+        boolean indentBlankLines = args.flag(2, "blank");
+        String text = PythonText.str(value);
         List<Object> lines = StringMethods.lines(text + "\n", false);
-        budget.text(text.length() + (long) lines.size() * by.length());
-        String all =
+        budget.chargeText(text.length() + (long) lines.size() * indentation.length());
+        String rest =
                 lines.stream()
                         .skip(1)
                         .map(Values::text)
-                        .map(line -> "\n" + (line.isEmpty() && !blankToo ? "" : by) + line)
+                        .map(line ->
+                                "\n"
+                                        + (line.isEmpty() && !indentBlankLines ? "" : indentation)
+                                        + line)
                         .collect(Collectors.joining());
-        return (given.flag(1, "first") ? by : "") + lines.getFirst() + all;
+        return (args.flag(1, "first") ? indentation : "") + lines.getFirst() + rest;
     }
 
-    private static Object truncated(Object value, Arguments given) {
-        int length = given.whole(0, "length", 255);
-        String end = PythonText.of(given.get(2, "end", "..."));
-        if (Values.length(value) <= length + given.whole(3, "leeway", 5)) {
+    private static Object truncate(Object value, Arguments args) {
+        int length = args.integer(0, "length", 255);
+        String end = PythonText.str(args.get(2, "end", "..."));
+        if (Values.length(value) <= length + args.integer(3, "leeway", 5)) {
             return value;
         }
         String text = Values.text(value);
-        int most = Math.max(0, length - Values.length(end));
-        String cut = text.substring(0, text.offsetByCodePoints(0, most));
-        int blank = cut.lastIndexOf(' ');
-        return (given.flag(1, "killwords") || blank < 0 ? cut : cut.substring(0, blank)) + end;
+        int maxLength = Math.max(0, length - Values.length(end));
+        String prefix = text.substring(0, text.offsetByCodePoints(0, maxLength));
+        int lastSpace = prefix.lastIndexOf(' ');
+        return (args.flag(1, "killwords") || lastSpace < 0
+                        ? prefix
+                        : prefix.substring(0, lastSpace))
+                + end;
     }
 
-    /** Each word begins with a capital and goes on without. */
-    private static String titled(String text) {
+    /** Capitalizes the first letter of each word and lowercases the rest. */
+    private static String title(String text) {
         StringBuilder result = new StringBuilder(text.length());
-        boolean begins = true;
+        boolean atWordStart = true;
         for (int c : text.codePoints().toArray()) {
-            result.appendCodePoint(begins ? Character.toUpperCase(c) : Character.toLowerCase(c));
-            begins = PythonText.blank(c) || "-({[<".indexOf(c) >= 0;
+            result.appendCodePoint(
+                    atWordStart ? Character.toUpperCase(c) : Character.toLowerCase(c));
+            atWordStart = PythonText.isSpace(c) || "-({[<".indexOf(c) >= 0;
         }
         return result.toString();
     }

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.chattemplate;
 
-/** Whatever a template may call. */
+/** A value that a template can call. */
 interface Function {
     Object call(Arguments arguments);
 }

@@ -4,7 +4,7 @@ import java.math.BigInteger;
 import java.util.List;
 import java.util.Map;
 
-/** What stands behind {@code is}. */
+/** Jinja's built-in tests, as in {@code value is defined}. */
 final class JinjaTests {
     private final Operators operators;
 
@@ -12,7 +12,7 @@ final class JinjaTests {
         this.operators = operators;
     }
 
-    boolean holds(String name, Object value, Arguments given) {
+    boolean test(String name, Object value, Arguments args) {
         return switch (name) {
             case "defined" -> !(value instanceof Undefined);
             case "undefined" -> value instanceof Undefined;
@@ -32,33 +32,34 @@ final class JinjaTests {
                             || value instanceof Map
                             || value instanceof Undefined;
             case "callable" -> value instanceof Function;
-            case "lower" -> cased("islower", value);
-            case "upper" -> cased("isupper", value);
-            case "odd" -> Math.abs(Values.number(value) % 2) == 1;
-            case "even" -> Values.number(value) % 2 == 0;
+            case "lower" -> hasCase("islower", value);
+            case "upper" -> hasCase("isupper", value);
+            case "odd" -> Math.abs(Values.toDouble(value) % 2) == 1;
+            case "even" -> Values.toDouble(value) % 2 == 0;
             case "divisibleby" -> {
-                long by = Values.whole(given.require(0, "num"));
-                if (by == 0) {
+                long divisor = Values.toLong(args.require(0, "num"));
+                if (divisor == 0) {
                     throw TemplateException.failed("nothing is divisible by 0");
                 }
-                yield Values.whole(value) % by == 0;
+                yield Values.toLong(value) % divisor == 0;
             }
-            case "sameas" -> same(value, given.require(0, "other"));
-            case "filter" -> Filters.known(Values.text(value));
-            default -> operators.compare(comparison(name), value, given.require(0, "other"));
+            case "sameas" -> same(value, args.require(0, "other"));
+            case "filter" -> Filters.exists(Values.text(value));
+            default -> operators.compare(comparison(name), value, args.require(0, "other"));
         };
     }
 
-    @SuppressWarnings("ReferenceEquality") // that is what 'sameas' asks
+    @SuppressWarnings("ReferenceEquality") // 'sameas' tests identity
     private static boolean same(Object value, Object other) {
-        boolean plain =
+        boolean primitive =
                 value instanceof Boolean || value instanceof Long || value instanceof String;
-        return plain ? value.equals(other) : value == other;
+        return primitive ? value.equals(other) : value == other;
     }
 
-    private boolean cased(String method, Object value) {
+    private boolean hasCase(String method, Object value) {
         return Boolean.TRUE.equals(
-                StringMethods.call(method, PythonText.of(value), Arguments.NONE, operators.budget));
+                StringMethods.call(
+                        method, PythonText.str(value), Arguments.NONE, operators.budget));
     }
 
     private static String comparison(String name) {

@@ -8,42 +8,43 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Values as {@code json.dumps} writes them, blanks included, which models have seen in training.
+ * Serializes values exactly like {@code json.dumps}, whitespace included, because that is what
+ * models saw in training.
  */
 final class JsonText {
     private final Operators operators;
     private final boolean ascii;
     private final @Nullable String indent;
-    private final String between;
-    private final String afterKey;
+    private final String itemSeparator;
+    private final String keySeparator;
     private final boolean sorted;
     private final StringBuilder out = new StringBuilder();
 
-    private JsonText(Arguments given, Operators operators) {
+    private JsonText(Arguments args, Operators operators) {
         this.operators = operators;
-        this.ascii = given.flag(0, "ensure_ascii");
-        Object step = given.get(1, "indent", None.NONE);
+        this.ascii = args.flag(0, "ensure_ascii");
+        Object indentArg = args.get(1, "indent", None.NONE);
         this.indent =
-                switch (step) {
+                switch (indentArg) {
                     case None _ -> null;
                     case String text -> text;
-                    default -> " ".repeat(Math.clamp(Values.whole(step), 0, 100));
+                    default -> " ".repeat(Math.clamp(Values.toLong(indentArg), 0, 100));
                 };
-        Object separators = given.get(2, "separators", None.NONE);
-        boolean own = separators != None.NONE;
-        List<Object> both = own ? Values.items(separators) : List.of();
-        this.between = own ? Values.text(both.getFirst()) : indent == null ? ", " : ",";
-        this.afterKey = own ? Values.text(both.getLast()) : ": ";
-        this.sorted = given.flag(3, "sort_keys");
+        Object separators = args.get(2, "separators", None.NONE);
+        boolean custom = separators != None.NONE;
+        List<Object> pair = custom ? Values.items(separators) : List.of();
+        this.itemSeparator = custom ? Values.text(pair.getFirst()) : indent == null ? ", " : ",";
+        this.keySeparator = custom ? Values.text(pair.getLast()) : ": ";
+        this.sorted = args.flag(3, "sort_keys");
     }
 
     /**
      * {@code tojson(ensure_ascii=false, indent=none, separators=none, sort_keys=false)}; nothing is
      * escaped for HTML.
      */
-    static String of(Object value, Arguments given, Operators operators) {
-        given.expect("tojson", 4, "ensure_ascii", "indent", "separators", "sort_keys");
-        JsonText json = new JsonText(given, operators);
+    static String of(Object value, Arguments args, Operators operators) {
+        args.expect("tojson", 4, "ensure_ascii", "indent", "separators", "sort_keys");
+        JsonText json = new JsonText(args, operators);
         json.write(value, 0);
         return json.out.toString();
     }
@@ -51,10 +52,10 @@ final class JsonText {
     private void write(Object value, int depth) {
         RenderBudget budget = operators.budget;
         budget.enter();
-        budget.text(out.length());
+        budget.chargeText(out.length());
         switch (value) {
             case None _ -> out.append("null");
-            case Boolean truth -> out.append(truth);
+            case Boolean bool -> out.append(bool);
             case Long number -> out.append(number);
             case BigInteger number -> out.append(number);
             case Double number -> out.append(number(number));
@@ -66,20 +67,22 @@ final class JsonText {
                     Object item = list.get(i);
                     items[i] = () -> write(item, depth + 1);
                 }
-                all('[', List.of(items), ']', depth);
+                writeContainer('[', List.of(items), ']', depth);
             }
             case Map<?, ?> map -> {
                 List<Runnable> entries = new ArrayList<>();
                 for (Map.Entry<?, ?> entry : ordered(map)) {
                     entries.add(() -> {
                         quote(key(entry.getKey()));
-                        out.append(afterKey);
+                        out.append(keySeparator);
                         write(entry.getValue(), depth + 1);
                     });
                 }
-                all('{', entries, '}', depth);
+                writeContainer('{', entries, '}', depth);
             }
-            default -> throw TemplateException.failed("%s has no form in JSON", Values.type(value));
+            default ->
+                    throw TemplateException.failed(
+                            "%s has no form in JSON", Values.typeName(value));
         }
         budget.leave();
     }
@@ -92,10 +95,10 @@ final class JsonText {
         return entries;
     }
 
-    private void all(char open, List<Runnable> items, char close, int depth) {
+    private void writeContainer(char open, List<Runnable> items, char close, int depth) {
         out.append(open);
         for (int i = 0; i < items.size(); i++) {
-            out.append(i == 0 ? "" : between);
+            out.append(i == 0 ? "" : itemSeparator);
             newLine(depth + 1);
             items.get(i).run();
         }
@@ -123,10 +126,10 @@ final class JsonText {
         return switch (key) {
             case String text -> text;
             case None _ -> "null";
-            case Boolean truth -> truth.toString();
+            case Boolean bool -> bool.toString();
             case Double number -> number(number);
             case Long number -> number.toString();
-            default -> throw TemplateException.failed("%s is no key in JSON", Values.type(key));
+            default -> throw TemplateException.failed("%s is no key in JSON", Values.typeName(key));
         };
     }
 

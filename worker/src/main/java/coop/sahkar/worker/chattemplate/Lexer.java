@@ -7,8 +7,9 @@ import java.util.Deque;
 import java.util.List;
 
 /**
- * Cuts a template into words, with {@code trim_blocks} and {@code lstrip_blocks}: the line break
- * after a block's tag goes, and so do blanks before it, if it is the first in its line.
+ * Tokenizes a template with Jinja's {@code trim_blocks} and {@code lstrip_blocks} enabled: the
+ * newline after a block tag is removed, and so is leading whitespace before a tag that starts a
+ * line.
  */
 final class Lexer {
     private static final List<String> OPERATORS =
@@ -18,29 +19,29 @@ final class Lexer {
 
     private final String source;
     private final List<Token> tokens = new ArrayList<>();
-    private int at;
+    private int position;
     private int line = 1;
 
     private Lexer(String source) {
         this.source = source;
     }
 
-    static List<Token> tokens(String template) {
+    static List<Token> tokenize(String template) {
         String source = template.replace("\r\n", "\n").replace('\r', '\n');
         if (source.endsWith("\n")) {
             source = source.substring(0, source.length() - 1);
         }
         Lexer lexer = new Lexer(source);
-        while (lexer.at < source.length()) {
-            lexer.data();
+        while (lexer.position < source.length()) {
+            lexer.scanDataAndTag();
         }
         lexer.add(Kind.END, "");
         return lexer.tokens;
     }
 
-    /** Reads up to the next tag, and the tag. */
-    private void data() {
-        int begin = at;
+    /** Scans the text up to the next tag, and then the tag. */
+    private void scanDataAndTag() {
+        int begin = position;
         int tag = source.indexOf('{', begin);
         while (tag >= 0 && !opensTag(tag)) {
             tag = source.indexOf('{', tag + 1);
@@ -54,14 +55,14 @@ final class Lexer {
         int inside = tag + 2;
         char sign = inside < source.length() ? source.charAt(inside) : ' ';
         boolean signed = sign == '-' || sign == '+';
-        addData(before(begin, tag, signed ? sign : ' ', kind == '{'));
+        addData(textBeforeTag(begin, tag, signed ? sign : ' ', kind == '{'));
         moveTo(signed ? inside + 1 : inside);
         switch (kind) {
-            case '#' -> comment();
-            case '{' -> words(Kind.PRINT_BEGIN, Kind.PRINT_END, "}}");
+            case '#' -> skipComment();
+            case '{' -> scanTag(Kind.PRINT_BEGIN, Kind.PRINT_END, "}}");
             default -> {
-                if (!raw()) {
-                    words(Kind.BLOCK_BEGIN, Kind.BLOCK_END, "%}");
+                if (!scanRawBlock()) {
+                    scanTag(Kind.BLOCK_BEGIN, Kind.BLOCK_END, "%}");
                 }
             }
         }
@@ -71,13 +72,13 @@ final class Lexer {
         return brace + 1 < source.length() && "%{#".indexOf(source.charAt(brace + 1)) >= 0;
     }
 
-    /** The text before a tag, less the blanks that the tag swallows. */
-    private String before(int begin, int tag, char sign, boolean prints) {
+    /** Returns the text before a tag, without the whitespace that the tag strips. */
+    private String textBeforeTag(int begin, int tag, char sign, boolean isPrintTag) {
         String text = source.substring(begin, tag);
         if (sign == '-') {
             return PythonText.stripEnd(text);
         }
-        if (sign == '+' || prints) {
+        if (sign == '+' || isPrintTag) {
             return text;
         }
         int lineBegin = text.lastIndexOf('\n') + 1;
@@ -87,36 +88,36 @@ final class Lexer {
                 : text;
     }
 
-    private void comment() {
-        int end = source.indexOf("#}", at);
+    private void skipComment() {
+        int end = source.indexOf("#}", position);
         if (end < 0) {
             throw TemplateException.syntax(line, "a comment does not end");
         }
-        char sign = end > at ? source.charAt(end - 1) : ' ';
+        char sign = end > position ? source.charAt(end - 1) : ' ';
         moveTo(end + 2);
-        afterTag(sign);
+        trimAfterTag(sign);
     }
 
-    /** Passes what follows a block's tag or a comment. */
-    private void afterTag(char sign) {
+    /** Skips the whitespace that a block tag or comment strips after itself. */
+    private void trimAfterTag(char sign) {
         if (sign == '-') {
-            skipBlanks();
-        } else if (sign != '+' && at < source.length() && source.charAt(at) == '\n') {
-            moveTo(at + 1);
+            skipWhitespace();
+        } else if (sign != '+' && position < source.length() && source.charAt(position) == '\n') {
+            moveTo(position + 1);
         }
     }
 
-    private void skipBlanks() {
-        int next = at;
-        while (next < source.length() && PythonText.blank(source.charAt(next))) {
+    private void skipWhitespace() {
+        int next = position;
+        while (next < source.length() && PythonText.isSpace(source.charAt(next))) {
             next++;
         }
         moveTo(next);
     }
 
-    /** Reads {@code raw … endraw}, if that is what stands here. */
-    private boolean raw() {
-        int begin = after(at, "raw");
+    /** Scans {@code raw … endraw}; false if no raw block starts here. */
+    private boolean scanRawBlock() {
+        int begin = endOfKeyword(position, "raw");
         int end = begin < 0 ? -1 : tagEnd(begin);
         if (end < 0) {
             return false;
@@ -124,132 +125,135 @@ final class Lexer {
         boolean strips = source.charAt(end - 3) == '-';
         moveTo(end);
         if (strips) {
-            skipBlanks();
+            skipWhitespace();
         }
-        int text = at;
+        int text = position;
         for (int tag = source.indexOf("{%", text); tag >= 0; tag = source.indexOf("{%", tag + 1)) {
             char sign = tag + 2 < source.length() ? source.charAt(tag + 2) : ' ';
             boolean signed = sign == '-' || sign == '+';
-            int word = after(signed ? tag + 3 : tag + 2, "endraw");
+            int word = endOfKeyword(signed ? tag + 3 : tag + 2, "endraw");
             int close = word < 0 ? -1 : tagEnd(word);
             if (close >= 0) {
-                addData(before(text, tag, signed ? sign : ' ', false));
+                addData(textBeforeTag(text, tag, signed ? sign : ' ', false));
                 moveTo(close);
-                afterTag(source.charAt(close - 3));
+                trimAfterTag(source.charAt(close - 3));
                 return true;
             }
         }
         throw TemplateException.syntax(line, "a raw block does not end");
     }
 
-    /** The place behind a word that may stand behind blanks; -1 if another stands there. */
-    private int after(int from, String word) {
+    /**
+     * Returns the position after optional whitespace and the given word; -1 if it does not match.
+     */
+    private int endOfKeyword(int from, String word) {
         int next = from;
-        while (next < source.length() && PythonText.blank(source.charAt(next))) {
+        while (next < source.length() && PythonText.isSpace(source.charAt(next))) {
             next++;
         }
         return source.startsWith(word, next) ? next + word.length() : -1;
     }
 
-    /** The place behind the end of a block's tag that has no more words; -1 if it has some. */
+    /** Returns the position after a block tag's closing delimiter; -1 if more tokens come first. */
     private int tagEnd(int from) {
-        int next = after(from, "");
+        int next = endOfKeyword(from, "");
         boolean signed = source.startsWith("-", next) || source.startsWith("+", next);
         int end = signed ? next + 1 : next;
         return source.startsWith("%}", end) ? end + 2 : -1;
     }
 
-    /** Reads what stands in a tag, up to its end. */
-    private void words(Kind begin, Kind end, String closing) {
+    /** Scans the tokens in a tag, up to its closing delimiter. */
+    private void scanTag(Kind begin, Kind end, String closing) {
         add(begin, "");
-        Deque<String> open = new ArrayDeque<>();
+        Deque<String> openBrackets = new ArrayDeque<>();
         while (true) {
-            skipBlanks();
-            if (at >= source.length()) {
+            skipWhitespace();
+            if (position >= source.length()) {
                 throw TemplateException.syntax(line, "'%s' is missing", closing);
             }
-            if (open.isEmpty() && closes(end, closing)) {
+            if (openBrackets.isEmpty() && tryCloseTag(end, closing)) {
                 return;
             }
-            word(open);
+            scanToken(openBrackets);
         }
     }
 
-    private boolean closes(Kind end, String closing) {
-        char first = source.charAt(at);
-        boolean strips = first == '-' && source.startsWith(closing, at + 1);
-        boolean keeps = first == '+' && end == Kind.BLOCK_END && source.startsWith(closing, at + 1);
-        if (!strips && !keeps && !source.startsWith(closing, at)) {
+    private boolean tryCloseTag(Kind end, String closing) {
+        char first = source.charAt(position);
+        boolean strips = first == '-' && source.startsWith(closing, position + 1);
+        boolean keeps =
+                first == '+' && end == Kind.BLOCK_END && source.startsWith(closing, position + 1);
+        if (!strips && !keeps && !source.startsWith(closing, position)) {
             return false;
         }
         add(end, "");
-        moveTo(at + closing.length() + (strips || keeps ? 1 : 0));
+        moveTo(position + closing.length() + (strips || keeps ? 1 : 0));
         if (strips) {
-            skipBlanks();
+            skipWhitespace();
         } else if (end == Kind.BLOCK_END) {
-            afterTag(keeps ? '+' : ' ');
+            trimAfterTag(keeps ? '+' : ' ');
         }
         return true;
     }
 
-    private void word(Deque<String> open) {
-        char first = source.charAt(at);
+    private void scanToken(Deque<String> openBrackets) {
+        char first = source.charAt(position);
         if (first == '\'' || first == '"') {
-            string(first);
+            scanString(first);
         } else if (Character.isDigit(first)) {
-            number();
+            scanNumber();
         } else if (first == '_' || Character.isLetter(first)) {
-            int end = at;
+            int end = position;
             while (end < source.length() && Character.isJavaIdentifierPart(source.charAt(end))) {
                 end++;
             }
-            take(Kind.NAME, end);
+            emit(Kind.NAME, end);
         } else {
-            operator(open);
+            scanOperator(openBrackets);
         }
     }
 
-    private void string(char quote) {
-        int end = at + 1;
+    private void scanString(char quote) {
+        int end = position + 1;
         while (end < source.length() && source.charAt(end) != quote) {
             end += source.charAt(end) == '\\' ? 2 : 1;
         }
         if (end >= source.length()) {
             throw TemplateException.syntax(line, "a text in quotes does not end");
         }
-        add(Kind.STRING, Escapes.resolve(source.substring(at + 1, end), line));
+        add(Kind.STRING, Escapes.unescape(source.substring(position + 1, end), line));
         moveTo(end + 1);
     }
 
-    private void number() {
-        int end = digits(at);
-        boolean afterDot = at > 0 && source.charAt(at - 1) == '.';
+    private void scanNumber() {
+        int end = endOfDigits(position);
+        boolean afterDot = position > 0 && source.charAt(position - 1) == '.';
         boolean isFloat = false;
         if (!afterDot
                 && end + 1 < source.length()
                 && source.charAt(end) == '.'
                 && Character.isDigit(source.charAt(end + 1))) {
-            end = digits(end + 1);
+            end = endOfDigits(end + 1);
             isFloat = true;
         }
         if (!afterDot
                 && end < source.length()
                 && Character.toLowerCase(source.charAt(end)) == 'e') {
-            int power = end + 1;
-            if (power < source.length() && "+-".indexOf(source.charAt(power)) >= 0) {
-                power++;
+            int exponent = end + 1;
+            if (exponent < source.length() && "+-".indexOf(source.charAt(exponent)) >= 0) {
+                exponent++;
             }
-            if (power < source.length() && Character.isDigit(source.charAt(power))) {
-                end = digits(power);
+            if (exponent < source.length() && Character.isDigit(source.charAt(exponent))) {
+                end = endOfDigits(exponent);
                 isFloat = true;
             }
         }
-        String text = source.substring(at, end).replace("_", "");
+        String text = source.substring(position, end).replace("_", "");
         add(isFloat ? Kind.FLOAT : Kind.INTEGER, text);
         moveTo(end);
     }
 
-    private int digits(int from) {
+    private int endOfDigits(int from) {
         int end = from;
         while (end < source.length()
                 && (Character.isDigit(source.charAt(end)) || source.charAt(end) == '_')) {
@@ -258,24 +262,25 @@ final class Lexer {
         return end;
     }
 
-    private void operator(Deque<String> open) {
+    private void scanOperator(Deque<String> openBrackets) {
         for (String operator : OPERATORS) {
-            if (source.startsWith(operator, at)) {
-                balance(open, operator);
-                take(Kind.OPERATOR, at + operator.length());
+            if (source.startsWith(operator, position)) {
+                balance(openBrackets, operator);
+                emit(Kind.OPERATOR, position + operator.length());
                 return;
             }
         }
-        throw TemplateException.syntax(line, "unexpected '%s'", source.substring(at, at + 1));
+        throw TemplateException.syntax(
+                line, "unexpected '%s'", source.substring(position, position + 1));
     }
 
-    private void balance(Deque<String> open, String operator) {
+    private void balance(Deque<String> openBrackets, String operator) {
         switch (operator) {
-            case "(" -> open.push(")");
-            case "[" -> open.push("]");
-            case "{" -> open.push("}");
+            case "(" -> openBrackets.push(")");
+            case "[" -> openBrackets.push("]");
+            case "{" -> openBrackets.push("}");
             case ")", "]", "}" -> {
-                if (open.isEmpty() || !open.pop().equals(operator)) {
+                if (openBrackets.isEmpty() || !openBrackets.pop().equals(operator)) {
                     throw TemplateException.syntax(line, "unexpected '%s'", operator);
                 }
             }
@@ -283,8 +288,8 @@ final class Lexer {
         }
     }
 
-    private void take(Kind kind, int end) {
-        add(kind, source.substring(at, end));
+    private void emit(Kind kind, int end) {
+        add(kind, source.substring(position, end));
         moveTo(end);
     }
 
@@ -298,9 +303,9 @@ final class Lexer {
         tokens.add(new Token(kind, text, line));
     }
 
-    private void moveTo(int place) {
-        for (; at < place; at++) {
-            if (source.charAt(at) == '\n') {
+    private void moveTo(int target) {
+        for (; position < target; position++) {
+            if (source.charAt(position) == '\n') {
                 line++;
             }
         }

@@ -5,66 +5,66 @@ import java.util.Iterator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** The {@code loop} of a {@code for}: where it is, and what comes before and after. */
+/** The {@code loop} variable of a {@code for} loop: its index and the neighbouring items. */
 final class LoopContext implements MemberAccess.Attributes, Function {
     private final Operators operators;
     private final int depth;
-    private final @Nullable Function again;
-    private Iterator<Object> rest;
+    private final @Nullable Function recurse;
+    private Iterator<Object> remaining;
     private int index0 = -1;
-    private int known;
-    private @Nullable Object before;
-    private @Nullable Object now;
-    private @Nullable Object ahead;
-    private @Nullable Object changedLast;
+    private int knownLength;
+    private @Nullable Object previous;
+    private @Nullable Object current;
+    private @Nullable Object lookahead;
+    private @Nullable Object lastChangedValue;
 
     /**
-     * Begins before the first element.
+     * Creates a context positioned before the first item.
      *
-     * @param values one after the other; they may depend on what the loop does
-     * @param length how many there are; -1 if only going on tells
-     * @param again what {@code loop(values)} does in a recursive loop
+     * @param values the items; they may depend on the loop body's side effects
+     * @param length number of items; -1 if only iteration can tell
+     * @param recurse implements {@code loop(values)} in a recursive loop
      */
     LoopContext(
             Operators operators,
             Iterator<Object> values,
             int length,
             int depth,
-            @Nullable Function again) {
+            @Nullable Function recurse) {
         this.operators = operators;
-        this.rest = values;
-        this.known = length;
+        this.remaining = values;
+        this.knownLength = length;
         this.depth = depth;
-        this.again = again;
+        this.recurse = recurse;
     }
 
     /** The next element; null at the end. */
     @Nullable Object next() {
         Object next = peek();
         if (next != null) {
-            before = now;
-            now = next;
-            ahead = null;
+            previous = current;
+            current = next;
+            lookahead = null;
             index0++;
         }
         return next;
     }
 
     private @Nullable Object peek() {
-        if (ahead == null && rest.hasNext()) {
-            ahead = rest.next();
+        if (lookahead == null && remaining.hasNext()) {
+            lookahead = remaining.next();
         }
-        return ahead;
+        return lookahead;
     }
 
     private int length() {
-        if (known < 0) {
+        if (knownLength < 0) {
             List<Object> others = new ArrayList<>();
-            rest.forEachRemaining(others::add);
-            known = index0 + 1 + (ahead == null ? 0 : 1) + others.size();
-            rest = others.iterator();
+            remaining.forEachRemaining(others::add);
+            knownLength = index0 + 1 + (lookahead == null ? 0 : 1) + others.size();
+            remaining = others.iterator();
         }
-        return known;
+        return knownLength;
     }
 
     @Override
@@ -79,7 +79,8 @@ final class LoopContext implements MemberAccess.Attributes, Function {
             case "length" -> (long) length();
             case "depth" -> depth + 1L;
             case "depth0" -> (long) depth;
-            case "previtem" -> before != null ? before : new Undefined("there is no previous item");
+            case "previtem" ->
+                    previous != null ? previous : new Undefined("there is no previous item");
             case "nextitem" -> peek() != null ? peek() : new Undefined("there is no next item");
             case "cycle" -> (Function) this::cycle;
             case "changed" -> (Function) this::changed;
@@ -87,17 +88,17 @@ final class LoopContext implements MemberAccess.Attributes, Function {
         };
     }
 
-    private Object cycle(Arguments given) {
-        if (given.size() == 0) {
+    private Object cycle(Arguments args) {
+        if (args.size() == 0) {
             throw TemplateException.failed("loop.cycle has nothing to choose from");
         }
-        return given.positional().get(index0 % given.size());
+        return args.positional().get(index0 % args.size());
     }
 
-    private Object changed(Arguments given) {
-        Object value = new Tuple(given.positional());
-        boolean changed = changedLast == null || !operators.equal(value, changedLast);
-        changedLast = value;
+    private Object changed(Arguments args) {
+        Object value = new Tuple(args.positional());
+        boolean changed = lastChangedValue == null || !operators.equal(value, lastChangedValue);
+        lastChangedValue = value;
         return changed;
     }
 
@@ -108,9 +109,9 @@ final class LoopContext implements MemberAccess.Attributes, Function {
 
     @Override
     public Object call(Arguments arguments) {
-        if (again == null) {
+        if (recurse == null) {
             throw TemplateException.failed("loop(…) is for loops that are 'recursive'");
         }
-        return again.call(arguments);
+        return recurse.call(arguments);
     }
 }

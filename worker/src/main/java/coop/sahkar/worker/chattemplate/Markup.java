@@ -1,16 +1,16 @@
 package coop.sahkar.worker.chattemplate;
 
 /**
- * Text that {@code safe} has marked as HTML. Joined to it by {@code +}, other text is escaped, also
- * where nobody writes HTML.
+ * A string that the {@code safe} filter has marked as HTML. Strings joined to it with {@code +} are
+ * escaped, even though chat templates do not produce HTML.
  */
 record Markup(String text) {
-    static Markup escaped(Object value) {
+    static Markup escape(Object value) {
         if (value instanceof Markup markup) {
             return markup;
         }
         return new Markup(
-                PythonText.of(value)
+                PythonText.str(value)
                         .replace("&", "&amp;")
                         .replace(">", "&gt;")
                         .replace("<", "&lt;")

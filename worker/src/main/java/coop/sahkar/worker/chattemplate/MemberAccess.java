@@ -7,11 +7,11 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * {@code value.name} and {@code value[index]}. What a value does not have is undefined; what would
- * change a list or a dict, or look behind Python's scenes, cannot be called.
+ * Evaluates {@code value.name} and {@code value[index]}. Missing members are undefined. Methods
+ * that mutate a list or dict, and Python internals, are not accessible.
  */
 final class MemberAccess {
-    private static final Set<String> CHANGES =
+    private static final Set<String> MUTATING_METHODS =
             Set.of(
                     "append",
                     "extend",
@@ -33,72 +33,74 @@ final class MemberAccess {
         this.budget = operators.budget;
     }
 
-    /** {@code of.name}: first what the type has, then what a dict keeps. */
-    Object attribute(Object of, String name) {
-        Object own = own(of, name);
-        if (own != null) {
-            return own;
+    /** Evaluates {@code target.name}: the type's attributes first, then dict entries. */
+    Object attribute(Object target, String name) {
+        Object builtin = builtin(target, name);
+        if (builtin != null) {
+            return builtin;
         }
-        if (of instanceof Map<?, ?> map && map.get(name) != null) {
+        if (target instanceof Map<?, ?> map && map.get(name) != null) {
             return map.get(name);
         }
-        return missing(of, name);
+        return missing(target, name);
     }
 
-    /** {@code of.name}, but never what a dict keeps. */
-    Object ownOrMissing(Object of, String name) {
-        Object own = own(of, name);
-        return own != null ? own : missing(of, name);
+    /** Evaluates {@code target.name}, ignoring dict entries. */
+    Object builtinOrUndefined(Object target, String name) {
+        Object builtin = builtin(target, name);
+        return builtin != null ? builtin : missing(target, name);
     }
 
-    /** {@code of[index]}: first what a dict or list keeps, then what the type has. */
-    Object item(Object of, Object index) {
-        if (of instanceof Undefined undefined) {
+    /** Evaluates {@code target[index]}: dict or list entries first, then the type's attributes. */
+    Object item(Object target, Object index) {
+        if (target instanceof Undefined undefined) {
             throw undefined.failure();
         }
-        Object kept =
-                switch (of) {
+        Object element =
+                switch (target) {
                     case Map<?, ?> map -> map.get(Operators.key(index));
-                    case List<?> list when index instanceof Long at -> at(list, at);
-                    case String text when index instanceof Long at -> character(text, at);
-                    case Markup markup when index instanceof Long at ->
-                            character(markup.text(), at);
+                    case List<?> list when index instanceof Long position ->
+                            elementAt(list, position);
+                    case String text when index instanceof Long position ->
+                            character(text, position);
+                    case Markup markup when index instanceof Long position ->
+                            character(markup.text(), position);
                     default -> null;
                 };
-        if (kept != null) {
-            return kept;
+        if (element != null) {
+            return element;
         }
-        Object own = Values.isText(index) ? own(of, Values.text(index)) : null;
-        return own != null ? own : missing(of, PythonText.of(index));
+        Object builtin = Values.isText(index) ? builtin(target, Values.text(index)) : null;
+        return builtin != null ? builtin : missing(target, PythonText.str(index));
     }
 
-    private static @Nullable Object at(List<?> list, long index) {
-        long at = index < 0 ? index + list.size() : index;
-        return at >= 0 && at < list.size() ? list.get((int) at) : null;
+    private static @Nullable Object elementAt(List<?> list, long index) {
+        long position = index < 0 ? index + list.size() : index;
+        return position >= 0 && position < list.size() ? list.get((int) position) : null;
     }
 
     private static @Nullable Object character(String text, long index) {
         int length = Values.length(text);
-        long at = index < 0 ? index + length : index;
-        if (at < 0 || at >= length) {
+        long position = index < 0 ? index + length : index;
+        if (position < 0 || position >= length) {
             return null;
         }
-        int begin = text.offsetByCodePoints(0, (int) at);
+        int begin = text.offsetByCodePoints(0, (int) position);
         return Character.toString(text.codePointAt(begin));
     }
 
-    private static Undefined missing(Object of, String name) {
-        if (of instanceof Undefined undefined) {
+    private static Undefined missing(Object target, String name) {
+        if (target instanceof Undefined undefined) {
             throw undefined.failure();
         }
-        return new Undefined("%s has no '%s'".formatted(Values.type(of), name));
+        return new Undefined("%s has no '%s'".formatted(Values.typeName(target), name));
     }
 
-    private @Nullable Object own(Object of, String name) {
-        if ((of instanceof List || of instanceof Map) && CHANGES.contains(name)) {
-            return new Undefined("'%s' would change a %s".formatted(name, Values.type(of)));
+    private @Nullable Object builtin(Object target, String name) {
+        if ((target instanceof List || target instanceof Map) && MUTATING_METHODS.contains(name)) {
+            return new Undefined("'%s' would change a %s".formatted(name, Values.typeName(target)));
         }
-        return switch (of) {
+        return switch (target) {
             case String text -> StringMethods.find(name, text, budget);
             case Markup text -> StringMethods.find(name, text, budget);
             case Map<?, ?> map -> method(map, name);
@@ -109,7 +111,7 @@ final class MemberAccess {
         };
     }
 
-    /** A value of this package that has attributes of its own. */
+    /** A template value that has its own attributes. */
     interface Attributes {
         @Nullable Object attribute(String name);
     }
@@ -121,9 +123,9 @@ final class MemberAccess {
             case "values" -> _ -> new ArrayList<Object>(map.values());
             case "copy" -> _ -> map;
             case "get" ->
-                    given -> {
-                        Object value = map.get(Operators.key(given.require(0, "key")));
-                        return value != null ? value : given.get(1, "default", None.NONE);
+                    args -> {
+                        Object value = map.get(Operators.key(args.require(0, "key")));
+                        return value != null ? value : args.get(1, "default", None.NONE);
                     };
             default -> null;
         };
@@ -139,15 +141,14 @@ final class MemberAccess {
     private @Nullable Function method(List<?> list, String name) {
         return switch (name) {
             case "count" ->
-                    given ->
+                    args ->
                             list.stream()
-                                    .filter(item ->
-                                            operators.equal(item, given.require(0, "value")))
+                                    .filter(item -> operators.equal(item, args.require(0, "value")))
                                     .count();
             case "index" ->
-                    given -> {
+                    args -> {
                         for (int i = 0; i < list.size(); i++) {
-                            if (operators.equal(list.get(i), given.require(0, "value"))) {
+                            if (operators.equal(list.get(i), args.require(0, "value"))) {
                                 return (long) i;
                             }
                         }
@@ -159,46 +160,46 @@ final class MemberAccess {
         };
     }
 
-    /** {@code of[from:to:step]}; null stands for a bound that is not given. */
-    Object slice(Object of, @Nullable Object from, @Nullable Object to, @Nullable Object step) {
-        boolean text = Values.isText(of);
-        if (!text && !(of instanceof List)) {
-            return missing(of, "slices");
+    /** Evaluates {@code target[from:to:step]}; null means an omitted bound. */
+    Object slice(Object target, @Nullable Object from, @Nullable Object to, @Nullable Object step) {
+        boolean isText = Values.isText(target);
+        if (!isText && !(target instanceof List)) {
+            return missing(target, "slices");
         }
-        int by = step == null || step == None.NONE ? 1 : Values.index(step);
-        if (by == 0) {
+        int stride = step == null || step == None.NONE ? 1 : Values.toInt(step);
+        if (stride == 0) {
             throw TemplateException.failed("a slice goes on by 0");
         }
-        int size = Values.length(of);
-        int begin = bound(from, by > 0 ? 0 : size - 1, size, by);
-        int end = bound(to, by > 0 ? size : -1, size, by);
-        if (of instanceof String whole && by == 1) {
-            budget.text(whole.length());
+        int size = Values.length(target);
+        int begin = bound(from, stride > 0 ? 0 : size - 1, size, stride);
+        int end = bound(to, stride > 0 ? size : -1, size, stride);
+        if (target instanceof String whole && stride == 1) {
+            budget.chargeText(whole.length());
             return begin >= end
                     ? ""
                     : whole.substring(
                             whole.offsetByCodePoints(0, begin), whole.offsetByCodePoints(0, end));
         }
-        List<Object> items = Values.items(of);
+        List<Object> items = Values.items(target);
         budget.steps(items.size());
-        List<Object> taken = new ArrayList<>();
-        for (long i = begin; by > 0 ? i < end : i > end; i += by) {
-            taken.add(items.get((int) i));
+        List<Object> selected = new ArrayList<>();
+        for (long i = begin; stride > 0 ? i < end : i > end; i += stride) {
+            selected.add(items.get((int) i));
         }
-        if (text) {
-            StringBuilder all = new StringBuilder();
-            taken.forEach(character -> all.append((String) character));
-            return of instanceof Markup ? new Markup(all.toString()) : all.toString();
+        if (isText) {
+            StringBuilder result = new StringBuilder();
+            selected.forEach(character -> result.append((String) character));
+            return target instanceof Markup ? new Markup(result.toString()) : result.toString();
         }
-        return of instanceof Tuple ? new Tuple(taken) : taken;
+        return target instanceof Tuple ? new Tuple(selected) : selected;
     }
 
-    private static int bound(@Nullable Object given, int otherwise, int size, int step) {
-        if (given == null || given == None.NONE) {
-            return otherwise;
+    private static int bound(@Nullable Object value, int fallback, int size, int step) {
+        if (value == null || value == None.NONE) {
+            return fallback;
         }
-        int asked = Values.index(given);
-        int place = asked < 0 ? Math.max(asked + size, -1) : asked;
-        return step > 0 ? Math.clamp(place, 0, size) : Math.clamp(place, -1, size - 1);
+        int requested = Values.toInt(value);
+        int position = requested < 0 ? Math.max(requested + size, -1) : requested;
+        return step > 0 ? Math.clamp(position, 0, size) : Math.clamp(position, -1, size - 1);
     }
 }

@@ -3,7 +3,7 @@ package coop.sahkar.worker.chattemplate;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** What {@code namespace()} makes: the one thing whose attributes a template may set. */
+/** The result of {@code namespace()}: the only value whose attributes a template may assign. */
 final class Namespace {
     final Map<String, Object> attributes = new LinkedHashMap<>();
 }

@@ -6,7 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 
-/** What Python's operators make of two values, and at what cost. */
+/** Implements Python's operators, charging their cost to the render budget. */
 final class Operators {
     final RenderBudget budget;
 
@@ -15,8 +15,8 @@ final class Operators {
     }
 
     Object binary(String operator, Object first, Object second) {
-        for (Object each : List.of(first, second)) {
-            if (each instanceof Undefined undefined) {
+        for (Object operand : List.of(first, second)) {
+            if (operand instanceof Undefined undefined) {
                 throw undefined.failure();
             }
         }
@@ -24,66 +24,66 @@ final class Operators {
             return StringFormatting.percent(first, second, budget);
         }
         if (operator.equals("+") && !Values.isNumber(first)) {
-            return joined(first, second);
+            return concatenate(first, second);
         }
         if (operator.equals("*") && !(Values.isNumber(first) && Values.isNumber(second))) {
             return Values.isNumber(first)
-                    ? repeated(second, Values.index(first))
-                    : repeated(first, Values.index(second));
+                    ? repeat(second, Values.toInt(first))
+                    : repeat(first, Values.toInt(second));
         }
         if (!Values.isNumber(first) || !Values.isNumber(second)) {
             throw TemplateException.failed(
                     "'%s' cannot take %s and %s",
-                    operator, Values.type(first), Values.type(second));
+                    operator, Values.typeName(first), Values.typeName(second));
         }
-        boolean whole =
+        boolean integral =
                 !(first instanceof Double) && !(second instanceof Double) && !operator.equals("/");
-        return whole
-                ? whole(operator, Values.whole(first), Values.whole(second))
-                : real(operator, Values.number(first), Values.number(second));
+        return integral
+                ? integerOp(operator, Values.toLong(first), Values.toLong(second))
+                : floatOp(operator, Values.toDouble(first), Values.toDouble(second));
     }
 
-    private Object joined(Object first, Object second) {
+    private Object concatenate(Object first, Object second) {
         if (Values.isText(first) && Values.isText(second)) {
             if (first instanceof Markup || second instanceof Markup) {
-                return new Markup(Markup.escaped(first).text() + Markup.escaped(second).text());
+                return new Markup(Markup.escape(first).text() + Markup.escape(second).text());
             }
-            String begin = Values.text(first);
-            String end = Values.text(second);
-            budget.text((long) begin.length() + end.length());
-            return begin + end;
+            String leftText = Values.text(first);
+            String rightText = Values.text(second);
+            budget.chargeText((long) leftText.length() + rightText.length());
+            return leftText + rightText;
         }
-        if (first instanceof List<?> some
-                && second instanceof List<?> more
+        if (first instanceof List<?> left
+                && second instanceof List<?> right
                 && first instanceof Tuple == second instanceof Tuple) {
-            budget.steps((long) some.size() + more.size());
-            List<Object> all = new ArrayList<>(some);
-            all.addAll(more);
-            return first instanceof Tuple ? new Tuple(all) : all;
+            budget.steps((long) left.size() + right.size());
+            List<Object> result = new ArrayList<>(left);
+            result.addAll(right);
+            return first instanceof Tuple ? new Tuple(result) : result;
         }
         throw TemplateException.failed(
-                "'+' cannot join %s and %s", Values.type(first), Values.type(second));
+                "'+' cannot join %s and %s", Values.typeName(first), Values.typeName(second));
     }
 
-    private Object repeated(Object value, int times) {
+    private Object repeat(Object value, int times) {
         if (Values.isText(value)) {
             String text = Values.text(value);
-            budget.text((long) text.length() * Math.max(0, times));
-            String all = text.repeat(Math.max(0, times));
-            return value instanceof Markup ? new Markup(all) : all;
+            budget.chargeText((long) text.length() * Math.max(0, times));
+            String result = text.repeat(Math.max(0, times));
+            return value instanceof Markup ? new Markup(result) : result;
         }
         if (!(value instanceof List<?> list)) {
-            throw TemplateException.failed("'*' cannot repeat %s", Values.type(value));
+            throw TemplateException.failed("'*' cannot repeat %s", Values.typeName(value));
         }
         budget.steps((long) list.size() * Math.max(0, times));
-        List<Object> all = new ArrayList<>();
+        List<Object> result = new ArrayList<>();
         for (int i = 0; i < times; i++) {
-            all.addAll(list);
+            result.addAll(list);
         }
-        return value instanceof Tuple ? new Tuple(all) : all;
+        return value instanceof Tuple ? new Tuple(result) : result;
     }
 
-    private static Object whole(String operator, long first, long second) {
+    private static Object integerOp(String operator, long first, long second) {
         try {
             return switch (operator) {
                 case "+" -> Math.addExact(first, second);
@@ -112,7 +112,7 @@ final class Operators {
         return result;
     }
 
-    private static Object real(String operator, double first, double second) {
+    private static Object floatOp(String operator, double first, double second) {
         if (second == 0 && "//%".contains(operator)) {
             throw TemplateException.failed("division by zero");
         }
@@ -143,37 +143,37 @@ final class Operators {
     boolean equal(Object first, Object second) {
         budget.step();
         if (Values.isNumber(first) && Values.isNumber(second)) {
-            boolean real = first instanceof Double || second instanceof Double;
-            return real
-                    ? Values.number(first) == Values.number(second)
+            boolean floating = first instanceof Double || second instanceof Double;
+            return floating
+                    ? Values.toDouble(first) == Values.toDouble(second)
                     : Objects.equals(comparable(first), comparable(second));
         }
         if (Values.isText(first) && Values.isText(second)) {
             return Values.text(first).equals(Values.text(second));
         }
-        if (first instanceof List<?> some && second instanceof List<?> more) {
-            if (some.size() != more.size() || first instanceof Tuple != second instanceof Tuple) {
+        if (first instanceof List<?> left && second instanceof List<?> right) {
+            if (left.size() != right.size() || first instanceof Tuple != second instanceof Tuple) {
                 return false;
             }
-            for (int i = 0; i < some.size(); i++) {
-                if (!equal(some.get(i), more.get(i))) {
+            for (int i = 0; i < left.size(); i++) {
+                if (!equal(left.get(i), right.get(i))) {
                     return false;
                 }
             }
             return true;
         }
-        if (first instanceof Map<?, ?> some && second instanceof Map<?, ?> more) {
-            return some.size() == more.size()
-                    && some.entrySet().stream()
+        if (first instanceof Map<?, ?> left && second instanceof Map<?, ?> right) {
+            return left.size() == right.size()
+                    && left.entrySet().stream()
                             .allMatch(entry ->
-                                    more.containsKey(entry.getKey())
-                                            && equal(entry.getValue(), more.get(entry.getKey())));
+                                    right.containsKey(entry.getKey())
+                                            && equal(entry.getValue(), right.get(entry.getKey())));
         }
         return first instanceof Undefined ? second instanceof Undefined : first.equals(second);
     }
 
     private static Object comparable(Object number) {
-        return number instanceof Boolean ? Values.whole(number) : number;
+        return number instanceof Boolean ? Values.toLong(number) : number;
     }
 
     /** {@code item in container} */
@@ -183,8 +183,8 @@ final class Operators {
             case Markup markup -> markup.text().contains(Values.text(item));
             case Map<?, ?> map -> map.containsKey(key(item));
             default -> {
-                for (Object each : Values.items(container)) {
-                    if (equal(each, item)) {
+                for (Object element : Values.items(container)) {
+                    if (equal(element, item)) {
                         yield true;
                     }
                 }
@@ -193,38 +193,38 @@ final class Operators {
         };
     }
 
-    /** A value as dicts know it. */
+    /** Normalizes a value for use as a dict key. */
     static Object key(Object value) {
         return value instanceof Markup markup ? markup.text() : value;
     }
 
-    /** Less than 0, 0, or more, as the first comes before, with, or behind the second. */
+    /** Compares two values like {@link java.util.Comparator#compare}. */
     int order(Object first, Object second) {
         budget.step();
         if (Values.isNumber(first) && Values.isNumber(second)) {
             return first instanceof Long a && second instanceof Long b
                     ? Long.compare(a, b)
-                    : Double.compare(Values.number(first), Values.number(second));
+                    : Double.compare(Values.toDouble(first), Values.toDouble(second));
         }
         if (Values.isText(first) && Values.isText(second)) {
-            int[] some = Values.text(first).codePoints().toArray();
-            int[] more = Values.text(second).codePoints().toArray();
-            return Arrays.compare(some, more);
+            int[] left = Values.text(first).codePoints().toArray();
+            int[] right = Values.text(second).codePoints().toArray();
+            return Arrays.compare(left, right);
         }
-        if (first instanceof List<?> some && second instanceof List<?> more) {
-            for (int i = 0; i < Math.min(some.size(), more.size()); i++) {
-                if (!equal(some.get(i), more.get(i))) {
-                    return order(some.get(i), more.get(i));
+        if (first instanceof List<?> left && second instanceof List<?> right) {
+            for (int i = 0; i < Math.min(left.size(), right.size()); i++) {
+                if (!equal(left.get(i), right.get(i))) {
+                    return order(left.get(i), right.get(i));
                 }
             }
-            return Integer.compare(some.size(), more.size());
+            return Integer.compare(left.size(), right.size());
         }
-        for (Object each : List.of(first, second)) {
-            if (each instanceof Undefined undefined) {
+        for (Object operand : List.of(first, second)) {
+            if (operand instanceof Undefined undefined) {
                 throw undefined.failure();
             }
         }
         throw TemplateException.failed(
-                "%s and %s cannot be compared", Values.type(first), Values.type(second));
+                "%s and %s cannot be compared", Values.typeName(first), Values.typeName(second));
     }
 }

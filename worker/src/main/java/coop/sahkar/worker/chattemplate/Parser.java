@@ -5,15 +5,18 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 
-/** Reads a template's statements. */
+/** Parses a template into statements. */
 final class Parser {
-    /** Stands for the text within a block that is set or filtered; nobody else can write it. */
+    /**
+     * Variable that holds the body text of a set or filter block; the space keeps templates from
+     * naming it.
+     */
     static final String CAPTURED = " captured";
 
-    /** Blocks within blocks. */
+    /** Maximum block nesting. */
     private static final int MAX_DEPTH = 100;
 
-    private static final Set<String> READS_FILES = Set.of("include", "import", "from", "extends");
+    private static final Set<String> FILE_TAGS = Set.of("include", "import", "from", "extends");
 
     private final TokenReader in;
     private final ExpressionParser expressions;
@@ -25,21 +28,24 @@ final class Parser {
     }
 
     static List<Statement> parse(String template) {
-        Parser parser = new Parser(Lexer.tokens(template));
+        Parser parser = new Parser(Lexer.tokenize(template));
         List<Statement> body = parser.body(Set.of());
-        if (parser.in.now().kind() != Token.Kind.END) {
+        if (parser.in.current().kind() != Token.Kind.END) {
             throw parser.in.unexpected("a statement");
         }
         return body;
     }
 
-    /** Reads up to a tag that begins with one of these words, and stops before the word. */
-    private List<Statement> body(Set<String> ends) {
+    /**
+     * Parses statements up to a tag that starts with one of the keywords, and stops before the
+     * keyword.
+     */
+    private List<Statement> body(Set<String> endKeywords) {
         if (++depth > MAX_DEPTH) {
-            throw TemplateException.syntax(in.now().line(), "blocks are nested too deeply");
+            throw TemplateException.syntax(in.current().line(), "blocks are nested too deeply");
         }
         List<Statement> body = new ArrayList<>();
-        while (in.now().kind() != Token.Kind.END) {
+        while (in.current().kind() != Token.Kind.END) {
             Token token = in.next();
             switch (token.kind()) {
                 case DATA -> body.add(new Statement.Text(token.text()));
@@ -48,7 +54,8 @@ final class Parser {
                     in.expect(Token.Kind.PRINT_END, "'}}'");
                 }
                 default -> {
-                    if (in.now().kind() == Token.Kind.NAME && ends.contains(in.now().text())) {
+                    if (in.current().kind() == Token.Kind.NAME
+                            && endKeywords.contains(in.current().text())) {
                         depth--;
                         return body;
                     }
@@ -57,8 +64,9 @@ final class Parser {
                 }
             }
         }
-        if (!ends.isEmpty()) {
-            throw in.unexpected("'" + String.join("' or '", ends.stream().sorted().toList()) + "'");
+        if (!endKeywords.isEmpty()) {
+            throw in.unexpected(
+                    "'" + String.join("' or '", endKeywords.stream().sorted().toList()) + "'");
         }
         depth--;
         return body;
@@ -68,7 +76,7 @@ final class Parser {
         in.expect(Token.Kind.BLOCK_END, "'%}'");
     }
 
-    /** A body up to the tag that ends it, whose words are passed but for its end. */
+    /** Parses a body and its end tag, except for that tag's closing delimiter. */
     private List<Statement> bodyUntil(String end) {
         in.skip(":");
         endTag();
@@ -78,15 +86,15 @@ final class Parser {
     }
 
     private Statement statement() {
-        int line = in.now().line();
-        String word = in.name();
-        return switch (word) {
+        int line = in.current().line();
+        String keyword = in.name();
+        return switch (keyword) {
             case "if" -> branches();
             case "for" -> loop();
             case "set" -> assignment();
             case "macro" -> {
                 String name = in.name();
-                yield new Statement.DefineMacro(routine(name, "endmacro"));
+                yield new Statement.DefineMacro(macro(name, "endmacro"));
             }
             case "call" -> call(line);
             case "filter" -> {
@@ -112,23 +120,23 @@ final class Parser {
             case "continue" -> new Statement.Continue();
             case "print" -> new Statement.Print(expressions.tuple());
             default -> {
-                String why =
-                        READS_FILES.contains(word)
+                String reason =
+                        FILE_TAGS.contains(keyword)
                                 ? "reads files; templates have none"
                                 : "is not known";
-                throw TemplateException.syntax(line, "the tag '%s' %s", word, why);
+                throw TemplateException.syntax(line, "the tag '%s' %s", keyword, reason);
             }
         };
     }
 
     private Statement branches() {
         List<Statement.Branch> branches = new ArrayList<>();
-        Set<String> ends = Set.of("elif", "else", "endif");
+        Set<String> endKeywords = Set.of("elif", "else", "endif");
         while (true) {
             Expression test = expressions.tupleBeforeIf();
             in.skip(":");
             endTag();
-            branches.add(new Statement.Branch(test, body(ends)));
+            branches.add(new Statement.Branch(test, body(endKeywords)));
             String end = in.name();
             if (end.equals("else")) {
                 branches.add(new Statement.Branch(null, bodyUntil("endif")));
@@ -148,8 +156,8 @@ final class Parser {
         in.skip(":");
         endTag();
         List<Statement> body = body(Set.of("endfor", "else"));
-        List<Statement> otherwise = in.name().equals("else") ? bodyUntil("endfor") : List.of();
-        return new Statement.For(target, values, test, recursive, body, otherwise);
+        List<Statement> elseBody = in.name().equals("else") ? bodyUntil("endfor") : List.of();
+        return new Statement.For(target, values, test, recursive, body, elseBody);
     }
 
     private Statement assignment() {
@@ -161,13 +169,13 @@ final class Parser {
         return new Statement.AssignBlock(target, value, bodyUntil("endset"));
     }
 
-    /** What is set: a name, a namespace's attribute, or several with commas between them. */
+    /** Parses an assignment target: a name, a namespace attribute, or a comma-separated tuple. */
     private Target target() {
         List<Target> targets = new ArrayList<>();
-        boolean several = false;
+        boolean isTuple = false;
         do {
-            if (in.now().is("in") || in.now().is("=")) {
-                break; // behind a last comma
+            if (in.current().is("in") || in.current().is("=")) {
+                break; // trailing comma
             }
             if (in.skip("(")) {
                 targets.add(target());
@@ -179,19 +187,19 @@ final class Parser {
                                 ? new Target.Attribute(name, in.name())
                                 : new Target.Name(name));
             }
-            several |= in.now().is(",");
+            isTuple |= in.current().is(",");
         } while (in.skip(","));
-        return several ? new Target.Unpack(targets) : targets.getFirst();
+        return isTuple ? new Target.Unpack(targets) : targets.getFirst();
     }
 
-    private Statement.MacroDefinition routine(String name, String end) {
+    private Statement.MacroDefinition macro(String name, String end) {
         List<Statement.Parameter> parameters = new ArrayList<>();
         if (in.skip("(")) {
             while (!in.skip(")")) {
                 String parameter = in.name();
-                Expression otherwise = in.skip("=") ? expressions.expression() : null;
-                parameters.add(new Statement.Parameter(parameter, otherwise));
-                if (!in.now().is(")")) {
+                Expression defaultValue = in.skip("=") ? expressions.expression() : null;
+                parameters.add(new Statement.Parameter(parameter, defaultValue));
+                if (!in.current().is(")")) {
                     in.expect(",");
                 }
             }
@@ -200,7 +208,7 @@ final class Parser {
     }
 
     private Statement call(int line) {
-        // The parameters stand before the call, whose body comes last.
+        // The parameters come before the call expression, and the body after it.
         List<Statement.Parameter> parameters = new ArrayList<>();
         if (in.skip("(")) {
             while (!in.skip(")")) {
@@ -218,7 +226,7 @@ final class Parser {
 
     private Statement with() {
         List<Statement.Assign> names = new ArrayList<>();
-        while (in.now().kind() == Token.Kind.NAME) {
+        while (in.current().kind() == Token.Kind.NAME) {
             Target name = new Target.Name(in.name());
             in.expect("=");
             names.add(new Statement.Assign(name, expressions.expression()));

@@ -4,37 +4,37 @@ import java.math.BigDecimal;
 import java.util.List;
 import java.util.Map;
 
-/** Values as Python prints them, and what Python calls a blank. */
+/** Python's {@code str}, {@code repr} and whitespace rules. */
 final class PythonText {
-    /** Beyond these powers of ten Python writes an exponent. */
-    static final int LEAST_PLAIN_POWER = -4;
+    /** Outside this range of decimal exponents, Python uses scientific notation. */
+    static final int MIN_PLAIN_EXPONENT = -4;
 
-    private static final int MOST_PLAIN_POWER = 15;
+    private static final int MAX_PLAIN_EXPONENT = 15;
 
-    /** Characters of a list or dict that is printed; one may hold another many times. */
-    private static final int MAX_SHOWN = 8_000_000;
+    /** Limits the output for a list or dict, which may contain another one many times. */
+    private static final int MAX_REPR_LENGTH = 8_000_000;
 
     private PythonText() {}
 
     /** {@code str(value)} */
-    static String of(Object value) {
+    static String str(Object value) {
         return switch (value) {
             case String text -> text;
             case Markup markup -> markup.text();
             case Undefined _ -> "";
-            default -> shown(value);
+            default -> repr(value);
         };
     }
 
     /** {@code repr(value)} */
-    static String shown(Object value) {
+    static String repr(Object value) {
         StringBuilder out = new StringBuilder();
-        show(value, out);
+        appendRepr(value, out);
         return out.toString();
     }
 
-    private static void show(Object value, StringBuilder out) {
-        if (out.length() > MAX_SHOWN) {
+    private static void appendRepr(Object value, StringBuilder out) {
+        if (out.length() > MAX_REPR_LENGTH) {
             throw new TemplateException(
                     TemplateException.Kind.ENDLESS, "it prints a value that is too large");
         }
@@ -45,35 +45,35 @@ final class PythonText {
                 quote(markup.text(), out);
                 out.append(')');
             }
-            case Boolean truth -> out.append(truth ? "True" : "False");
+            case Boolean bool -> out.append(bool ? "True" : "False");
             case Double number -> out.append(number(number));
             case None _ -> out.append("None");
             case Undefined _ -> out.append("Undefined");
-            case Tuple tuple -> items(tuple, "(", tuple.size() == 1 ? ",)" : ")", out);
-            case List<?> list -> items(list, "[", "]", out);
+            case Tuple tuple -> appendItems(tuple, "(", tuple.size() == 1 ? ",)" : ")", out);
+            case List<?> list -> appendItems(list, "[", "]", out);
             case Map<?, ?> map -> {
-                String before = "{";
+                String separator = "{";
                 for (Map.Entry<?, ?> entry : map.entrySet()) {
-                    show(entry.getKey(), out.append(before));
-                    show(entry.getValue(), out.append(": "));
-                    before = ", ";
+                    appendRepr(entry.getKey(), out.append(separator));
+                    appendRepr(entry.getValue(), out.append(": "));
+                    separator = ", ";
                 }
                 out.append(map.isEmpty() ? "{}" : "}");
             }
             case Function _ when !(value instanceof MemberAccess.Attributes) ->
                     out.append("<function>");
             case Namespace namespace -> {
-                show(namespace.attributes, out.append("<Namespace "));
+                appendRepr(namespace.attributes, out.append("<Namespace "));
                 out.append('>');
             }
             default -> out.append(value.toString());
         }
     }
 
-    private static void items(List<?> list, String open, String close, StringBuilder out) {
+    private static void appendItems(List<?> list, String open, String close, StringBuilder out) {
         out.append(open);
         for (int i = 0; i < list.size(); i++) {
-            show(list.get(i), out.append(i == 0 ? "" : ", "));
+            appendRepr(list.get(i), out.append(i == 0 ? "" : ", "));
         }
         out.append(close);
     }
@@ -89,32 +89,32 @@ final class PythonText {
             return 1 / value < 0 ? "-0.0" : "0.0";
         }
         BigDecimal decimal = new BigDecimal(Double.toString(value)).stripTrailingZeros();
-        int power = power(decimal);
-        if (power >= LEAST_PLAIN_POWER && power <= MOST_PLAIN_POWER) {
+        int exponent = exponent(decimal);
+        if (exponent >= MIN_PLAIN_EXPONENT && exponent <= MAX_PLAIN_EXPONENT) {
             String plain = decimal.toPlainString();
             return plain.indexOf('.') < 0 ? plain + ".0" : plain;
         }
         return exponential(decimal, decimal.precision() - 1);
     }
 
-    /** The power of ten of a number's first digit. */
-    static int power(BigDecimal number) {
+    /** Returns the decimal exponent of a number's leading digit. */
+    static int exponent(BigDecimal number) {
         return number.signum() == 0 ? 0 : number.precision() - number.scale() - 1;
     }
 
-    /** {@code 1.5e+20}, with so many digits behind the point, which must be enough. */
+    /** Formats like {@code 1.5e+20}; {@code places} must cover all of the number's digits. */
     static String exponential(BigDecimal number, int places) {
         String digits = number.unscaledValue().abs().toString();
         String fraction = digits.substring(1) + "0".repeat(places + 1 - digits.length());
-        int power = power(number);
+        int exponent = exponent(number);
         return "%s%s%s%se%s%02d"
                 .formatted(
                         number.signum() < 0 ? "-" : "",
                         digits.charAt(0),
                         places > 0 ? "." : "",
                         fraction,
-                        power < 0 ? "-" : "+",
-                        Math.abs(power));
+                        exponent < 0 ? "-" : "+",
+                        Math.abs(exponent));
     }
 
     private static void quote(String text, StringBuilder out) {
@@ -130,12 +130,12 @@ final class PythonText {
                         default -> {
                             if (c == quote) {
                                 out.append('\\').append(quote);
-                            } else if (printable(c)) {
+                            } else if (isPrintable(c)) {
                                 out.appendCodePoint(c);
                             } else {
-                                String form =
+                                String escape =
                                         c < 0x100 ? "\\x%02x" : c < 0x10000 ? "\\u%04x" : "\\U%08x";
-                                out.append(form.formatted(c));
+                                out.append(escape.formatted(c));
                             }
                         }
                     }
@@ -143,7 +143,7 @@ final class PythonText {
         out.append(quote);
     }
 
-    private static boolean printable(int c) {
+    private static boolean isPrintable(int c) {
         return c == ' '
                 || switch (Character.getType(c)) {
                     case Character.CONTROL,
@@ -159,8 +159,8 @@ final class PythonText {
                 };
     }
 
-    /** Whether {@code str.isspace} says so. */
-    static boolean blank(int c) {
+    /** Equivalent to {@code str.isspace}. */
+    static boolean isSpace(int c) {
         return (c >= '\t' && c <= '\r')
                 || (c >= 0x1c && c <= ' ')
                 || c == 0x85
@@ -168,12 +168,12 @@ final class PythonText {
     }
 
     static String strip(String text) {
-        return stripEnd(stripBegin(text));
+        return stripEnd(stripStart(text));
     }
 
-    static String stripBegin(String text) {
+    static String stripStart(String text) {
         int begin = 0;
-        while (begin < text.length() && blank(text.charAt(begin))) {
+        while (begin < text.length() && isSpace(text.charAt(begin))) {
             begin++;
         }
         return text.substring(begin);
@@ -181,7 +181,7 @@ final class PythonText {
 
     static String stripEnd(String text) {
         int end = text.length();
-        while (end > 0 && blank(text.charAt(end - 1))) {
+        while (end > 0 && isSpace(text.charAt(end - 1))) {
             end--;
         }
         return text.substring(0, end);

@@ -1,33 +1,33 @@
 package coop.sahkar.worker.chattemplate;
 
 /**
- * What one rendering may use up. Templates come from strangers, and a loop within loops would go on
- * for years. Steps are counted, not time, so that a busy machine refuses nothing.
+ * Resource limits for one render. Templates are untrusted, and nested loops could run for years.
+ * The budget counts steps rather than time, so that a busy machine rejects nothing.
  */
 final class RenderBudget {
     /**
-     * Statements, values and elements; a chat of thousands of messages takes a few hundred
+     * Counts statements, values and elements; a chat with thousands of messages needs a few hundred
      * thousand.
      */
     private static final long MAX_STEPS = 20_000_000;
 
-    /** Characters that are copied in the time of a step. */
+    /** Number of copied characters that count as one step. */
     private static final int CHARACTERS_PER_STEP = 32;
 
-    /** Values within values and calls within calls; an ordinary thread has room for more. */
+    /** Maximum nesting of values and calls; fits a default thread stack. */
     private static final int MAX_DEPTH = 400;
 
-    private final int mostCharacters;
+    private final int maxCharacters;
     private long steps;
     private int depth;
 
     /**
-     * A new one.
+     * Creates a budget.
      *
-     * @param mostCharacters of any one text
+     * @param maxCharacters maximum length of any single string
      */
-    RenderBudget(int mostCharacters) {
-        this.mostCharacters = mostCharacters;
+    RenderBudget(int maxCharacters) {
+        this.maxCharacters = maxCharacters;
     }
 
     void step() {
@@ -41,12 +41,12 @@ final class RenderBudget {
         }
     }
 
-    /** Counts a text that is about to be made. */
-    void text(long characters) {
-        if (characters > mostCharacters) {
+    /** Charges for a string that is about to be built. */
+    void chargeText(long characters) {
+        if (characters > maxCharacters) {
             throw new TemplateException(
                     TemplateException.Kind.ENDLESS,
-                    "it makes a text of more than %d characters".formatted(mostCharacters));
+                    "it makes a text of more than %d characters".formatted(maxCharacters));
         }
         steps(characters / CHARACTERS_PER_STEP);
     }

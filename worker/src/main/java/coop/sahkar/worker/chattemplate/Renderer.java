@@ -9,7 +9,7 @@ import java.util.Map;
 import java.util.NoSuchElementException;
 import org.jspecify.annotations.Nullable;
 
-/** Carries out a template's statements, once. */
+/** Executes a template's statements. Each instance renders once. */
 final class Renderer {
     private final Operators operators;
     private final RenderBudget budget;
@@ -22,9 +22,9 @@ final class Renderer {
         this.evaluator = new Evaluator(operators);
     }
 
-    /** What a statement does to the loop that it stands in. */
+    /** How a statement affects the enclosing loop. */
     private enum Flow {
-        ON,
+        NORMAL,
         BREAK,
         CONTINUE
     }
@@ -37,11 +37,11 @@ final class Renderer {
     private Flow run(List<Statement> body, Scope scope) {
         for (Statement statement : body) {
             Flow flow = run(statement, scope);
-            if (flow != Flow.ON) {
+            if (flow != Flow.NORMAL) {
                 return flow;
             }
         }
-        return Flow.ON;
+        return Flow.NORMAL;
     }
 
     private Flow run(Statement statement, Scope scope) {
@@ -49,35 +49,36 @@ final class Renderer {
         switch (statement) {
             case Statement.Text text -> write(text.text());
             case Statement.Print print ->
-                    write(PythonText.of(evaluator.value(print.value(), scope)));
-            case Statement.If choice -> {
-                return choose(choice, scope);
+                    write(PythonText.str(evaluator.evaluate(print.value(), scope)));
+            case Statement.If ifStatement -> {
+                return runIf(ifStatement, scope);
             }
-            case Statement.For loop -> loop(loop, evaluator.value(loop.values(), scope), scope, 0);
+            case Statement.For loop ->
+                    runLoop(loop, evaluator.evaluate(loop.values(), scope), scope, 0);
             case Statement.Assign assign ->
-                    set(assign.target(), evaluator.value(assign.value(), scope), scope);
+                    assign(assign.target(), evaluator.evaluate(assign.value(), scope), scope);
             case Statement.AssignBlock assign -> {
-                Scope inner = captured(assign.body(), scope);
-                set(assign.target(), evaluator.value(assign.value(), inner), scope);
+                Scope inner = captureScope(assign.body(), scope);
+                assign(assign.target(), evaluator.evaluate(assign.value(), inner), scope);
             }
             case Statement.FilterBlock print -> {
-                Scope inner = captured(print.body(), scope);
-                write(PythonText.of(evaluator.value(print.value(), inner)));
+                Scope inner = captureScope(print.body(), scope);
+                write(PythonText.str(evaluator.evaluate(print.value(), inner)));
             }
             case Statement.DefineMacro define ->
-                    scope.set(define.macro().name(), routine(define.macro(), scope));
+                    scope.set(define.macro().name(), createMacro(define.macro(), scope));
             case Statement.CallBlock with -> {
-                Object function = evaluator.value(with.call().function(), scope);
-                Arguments given = evaluator.arguments(with.call().given(), scope);
-                Function caller = routine(with.caller(), scope);
-                write(PythonText.of(Evaluator.call(function, given.with("caller", caller))));
+                Object function = evaluator.evaluate(with.call().function(), scope);
+                Arguments args = evaluator.arguments(with.call().args(), scope);
+                Function caller = createMacro(with.caller(), scope);
+                write(PythonText.str(Evaluator.call(function, args.with("caller", caller))));
             }
-            case Statement.ScopedBlock within -> {
+            case Statement.ScopedBlock block -> {
                 Scope inner = new Scope(scope);
-                for (Statement.Assign name : within.names()) {
-                    set(name.target(), evaluator.value(name.value(), scope), inner);
+                for (Statement.Assign name : block.bindings()) {
+                    assign(name.target(), evaluator.evaluate(name.value(), scope), inner);
                 }
-                return run(within.body(), inner);
+                return run(block.body(), inner);
             }
             case Statement.Break _ -> {
                 return Flow.BREAK;
@@ -86,66 +87,73 @@ final class Renderer {
                 return Flow.CONTINUE;
             }
         }
-        return Flow.ON;
+        return Flow.NORMAL;
     }
 
     private void write(String text) {
-        budget.text((long) out.length() + text.length());
+        budget.chargeText((long) out.length() + text.length());
         out.append(text);
     }
 
-    private Flow choose(Statement.If choice, Scope scope) {
-        for (Statement.Branch branch : choice.branches()) {
-            if (branch.test() == null || Values.truth(evaluator.value(branch.test(), scope))) {
+    private Flow runIf(Statement.If ifStatement, Scope scope) {
+        for (Statement.Branch branch : ifStatement.branches()) {
+            if (branch.test() == null
+                    || Values.isTruthy(evaluator.evaluate(branch.test(), scope))) {
                 return run(branch.body(), scope);
             }
         }
-        return Flow.ON;
+        return Flow.NORMAL;
     }
 
-    private void loop(Statement.For loop, Object values, Scope scope, int depth) {
+    private void runLoop(Statement.For loop, Object values, Scope scope, int depth) {
         List<Object> items = Values.items(values);
-        Iterator<Object> passing =
-                loop.test() == null ? items.iterator() : passing(loop, loop.test(), items, scope);
-        Function again =
+        Iterator<Object> iterator =
+                loop.test() == null
+                        ? items.iterator()
+                        : filterItems(loop, loop.test(), items, scope);
+        Function recurse =
                 !loop.recursive()
                         ? null
-                        : given ->
-                                text(() ->
-                                        loop(loop, given.require(0, "iterable"), scope, depth + 1));
+                        : args ->
+                                capture(() ->
+                                        runLoop(
+                                                loop,
+                                                args.require(0, "iterable"),
+                                                scope,
+                                                depth + 1));
         int length = loop.test() == null ? items.size() : -1;
-        LoopContext state = new LoopContext(operators, passing, length, depth, again);
-        boolean any = false;
+        LoopContext state = new LoopContext(operators, iterator, length, depth, recurse);
+        boolean iterated = false;
         for (Object item = state.next(); item != null; item = state.next()) {
-            any = true;
+            iterated = true;
             budget.step();
             Scope inner = new Scope(scope);
             inner.set("loop", state);
-            set(loop.target(), item, inner);
+            assign(loop.target(), item, inner);
             if (run(loop.body(), inner) == Flow.BREAK) {
                 break;
             }
         }
-        if (!any) {
-            run(loop.otherwise(), new Scope(scope));
+        if (!iterated) {
+            run(loop.elseBody(), new Scope(scope));
         }
     }
 
-    /** Elements that pass the loop's test, which is made only when it is their turn. */
-    private Iterator<Object> passing(
+    /** Returns the items that pass the loop's {@code if} filter, evaluated lazily. */
+    private Iterator<Object> filterItems(
             Statement.For loop, Expression test, List<Object> items, Scope scope) {
         return new Iterator<>() {
-            private int at;
+            private int index;
             private @Nullable Object found;
 
             @Override
             public boolean hasNext() {
-                while (found == null && at < items.size()) {
+                while (found == null && index < items.size()) {
                     budget.step();
-                    Object item = items.get(at++);
+                    Object item = items.get(index++);
                     Scope inner = new Scope(scope);
-                    set(loop.target(), item, inner);
-                    found = Values.truth(evaluator.value(test, inner)) ? item : null;
+                    assign(loop.target(), item, inner);
+                    found = Values.isTruthy(evaluator.evaluate(test, inner)) ? item : null;
                 }
                 return found != null;
             }
@@ -162,7 +170,7 @@ final class Renderer {
         };
     }
 
-    private void set(Target target, Object value, Scope scope) {
+    private void assign(Target target, Object value, Scope scope) {
         switch (target) {
             case Target.Name name -> scope.set(name.name(), value);
             case Target.Attribute part -> {
@@ -172,33 +180,33 @@ final class Renderer {
                 }
                 namespace.attributes.put(part.name(), value);
             }
-            case Target.Unpack several -> {
+            case Target.Unpack unpack -> {
                 List<Object> values = Values.items(value);
-                if (values.size() != several.targets().size()) {
+                if (values.size() != unpack.targets().size()) {
                     throw TemplateException.failed(
                             "%d values cannot be set to %d names",
-                            values.size(), several.targets().size());
+                            values.size(), unpack.targets().size());
                 }
                 for (int i = 0; i < values.size(); i++) {
-                    set(several.targets().get(i), values.get(i), scope);
+                    assign(unpack.targets().get(i), values.get(i), scope);
                 }
             }
         }
     }
 
-    private Scope captured(List<Statement> body, Scope scope) {
+    private Scope captureScope(List<Statement> body, Scope scope) {
         Scope inner = new Scope(scope);
-        inner.set(Parser.CAPTURED, text(() -> run(body, inner)));
+        inner.set(Parser.CAPTURED, capture(() -> run(body, inner)));
         return inner;
     }
 
-    /** What is written meanwhile, which goes nowhere else. */
-    private String text(Runnable writing) {
+    /** Runs the action and returns its output instead of writing it. */
+    private String capture(Runnable action) {
         StringBuilder outer = out;
         out = new StringBuilder();
         budget.enter();
         try {
-            writing.run();
+            action.run();
             return out.toString();
         } finally {
             budget.leave();
@@ -206,40 +214,40 @@ final class Renderer {
         }
     }
 
-    private Function routine(Statement.MacroDefinition routine, Scope scope) {
+    private Function createMacro(Statement.MacroDefinition definition, Scope scope) {
         return new Macro(
-                routine,
-                given -> {
+                definition,
+                args -> {
                     Scope inner = new Scope(scope);
-                    bind(routine, given, inner);
-                    return text(() -> run(routine.body(), inner));
+                    bind(definition, args, inner);
+                    return capture(() -> run(definition.body(), inner));
                 });
     }
 
-    private void bind(Statement.MacroDefinition routine, Arguments given, Scope scope) {
-        List<Statement.Parameter> parameters = routine.parameters();
-        Map<String, Object> named = new LinkedHashMap<>(given.named());
+    private void bind(Statement.MacroDefinition definition, Arguments args, Scope scope) {
+        List<Statement.Parameter> parameters = definition.parameters();
+        Map<String, Object> named = new LinkedHashMap<>(args.named());
         Object caller = named.remove("caller");
-        scope.set("caller", caller != null ? caller : Undefined.name("caller"));
+        scope.set("caller", caller != null ? caller : Undefined.variable("caller"));
         for (int i = 0; i < parameters.size(); i++) {
             Statement.Parameter parameter = parameters.get(i);
-            Object value = given.find(i, parameter.name());
+            Object value = args.find(i, parameter.name());
             named.remove(parameter.name());
             if (value == null) {
                 value =
-                        parameter.otherwise() == null
-                                ? Undefined.name(parameter.name())
-                                : evaluator.value(parameter.otherwise(), scope);
+                        parameter.defaultValue() == null
+                                ? Undefined.variable(parameter.name())
+                                : evaluator.evaluate(parameter.defaultValue(), scope);
             }
             scope.set(parameter.name(), value);
         }
-        int most = Math.min(parameters.size(), given.size());
-        scope.set("varargs", new Tuple(new ArrayList<>(given.after(most).positional())));
+        int boundCount = Math.min(parameters.size(), args.size());
+        scope.set("varargs", new Tuple(new ArrayList<>(args.skip(boundCount).positional())));
         scope.set("kwargs", new LinkedHashMap<Object, Object>(named));
     }
 
-    /** A macro, with what templates may ask of it. */
-    private record Macro(Statement.MacroDefinition routine, Function body)
+    /** A callable macro with the attributes that templates may read. */
+    private record Macro(Statement.MacroDefinition definition, Function body)
             implements Function, MemberAccess.Attributes {
         @Override
         public Object call(Arguments arguments) {
@@ -249,11 +257,11 @@ final class Renderer {
         @Override
         public @Nullable Object attribute(String name) {
             return switch (name) {
-                case "name" -> routine.name();
+                case "name" -> definition.name();
                 case "arguments" ->
                         new Tuple(
                                 new ArrayList<>(
-                                        routine.parameters().stream()
+                                        definition.parameters().stream()
                                                 .map(Statement.Parameter::name)
                                                 .toList()));
                 default -> null;
@@ -262,7 +270,7 @@ final class Renderer {
 
         @Override
         public String toString() {
-            return "<Macro '" + routine.name() + "'>";
+            return "<Macro '" + definition.name() + "'>";
         }
     }
 }

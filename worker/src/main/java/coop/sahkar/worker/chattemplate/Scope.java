@@ -4,26 +4,26 @@ import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** Names that are set in one loop, macro or block; others are looked for around it. */
+/** The variables of one loop, macro or block; lookups fall back to the enclosing scope. */
 final class Scope {
-    private final @Nullable Scope around;
-    private final Map<String, Object> names = new HashMap<>();
+    private final @Nullable Scope parent;
+    private final Map<String, Object> variables = new HashMap<>();
 
-    Scope(@Nullable Scope around) {
-        this.around = around;
+    Scope(@Nullable Scope parent) {
+        this.parent = parent;
     }
 
     void set(String name, Object value) {
-        names.put(name, value);
+        variables.put(name, value);
     }
 
     Object get(String name) {
-        for (Scope scope = this; scope != null; scope = scope.around) {
-            Object value = scope.names.get(name);
+        for (Scope scope = this; scope != null; scope = scope.parent) {
+            Object value = scope.variables.get(name);
             if (value != null) {
                 return value;
             }
         }
-        return Undefined.name(name);
+        return Undefined.variable(name);
     }
 }

@@ -7,7 +7,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 
-/** Filters that choose, order or change the elements of something. */
+/** Jinja's filters that select, sort or transform the items of a sequence. */
 final class SequenceFilters {
     private static final Set<String> NAMES =
             Set.of(
@@ -29,8 +29,8 @@ final class SequenceFilters {
                     "sum",
                     "unique");
 
-    /** Filters that take none for an empty list. */
-    private static final Set<String> SKIP_NOTHING =
+    /** Filters that treat a falsy input such as {@code none} as an empty list. */
+    private static final Set<String> FALSY_AS_EMPTY =
             Set.of("map", "select", "reject", "selectattr", "rejectattr");
 
     private final Filters filters;
@@ -45,36 +45,36 @@ final class SequenceFilters {
         this.budget = operators.budget;
     }
 
-    static boolean known(String name) {
+    static boolean exists(String name) {
         return NAMES.contains(name);
     }
 
-    Object apply(String name, Object value, Arguments given) {
+    Object apply(String name, Object value, Arguments args) {
         if (name.equals("dictsort")) {
-            return dictSorted(value, given);
+            return dictSort(value, args);
         }
         if (name.equals("reverse") && Values.isText(value)) {
             return new StringBuilder(Values.text(value)).reverse().toString();
         }
-        boolean nothing = SKIP_NOTHING.contains(name) && !Values.truth(value);
-        List<Object> items = nothing ? List.of() : Values.items(value);
+        boolean treatAsEmpty = FALSY_AS_EMPTY.contains(name) && !Values.isTruthy(value);
+        List<Object> items = treatAsEmpty ? List.of() : Values.items(value);
         budget.steps(items.size());
         return switch (name) {
             case "first" -> items.isEmpty() ? empty() : items.getFirst();
             case "last" -> items.isEmpty() ? empty() : items.getLast();
             case "list" -> new ArrayList<>(items);
             case "reverse" -> new ArrayList<>(items.reversed());
-            case "map" -> mapped(items, given);
-            case "select" -> chosen(items, given, true);
-            case "reject" -> chosen(items, given, false);
-            case "selectattr" -> chosenByPart(items, given, true);
-            case "rejectattr" -> chosenByPart(items, given, false);
-            case "sort" -> sorted(items, given);
-            case "unique" -> unique(items, given);
-            case "groupby" -> grouped(items, given);
-            case "batch" -> batches(items, given);
-            case "sum" -> sum(items, given);
-            default -> extreme(items, given, name.equals("max"));
+            case "map" -> map(items, args);
+            case "select" -> select(items, args, true);
+            case "reject" -> select(items, args, false);
+            case "selectattr" -> selectByAttribute(items, args, true);
+            case "rejectattr" -> selectByAttribute(items, args, false);
+            case "sort" -> sort(items, args);
+            case "unique" -> unique(items, args);
+            case "groupby" -> groupBy(items, args);
+            case "batch" -> batches(items, args);
+            case "sum" -> sum(items, args);
+            default -> minOrMax(items, args, name.equals("max"));
         };
     }
 
@@ -82,8 +82,8 @@ final class SequenceFilters {
         return new Undefined("there is no first or last item, since there are none");
     }
 
-    /** An attribute of an element; with dots between names, an attribute of that. */
-    Object part(Object item, Object attribute) {
+    /** Returns an item's attribute; dots separate nested attributes. */
+    Object getAttribute(Object item, Object attribute) {
         if (attribute instanceof Long index) {
             return access.item(item, index);
         }
@@ -95,104 +95,107 @@ final class SequenceFilters {
         return part;
     }
 
-    private List<Object> mapped(List<Object> items, Arguments given) {
-        Object attribute = given.named().get("attribute");
+    private List<Object> map(List<Object> items, Arguments args) {
+        Object attribute = args.named().get("attribute");
         List<Object> mapped = new ArrayList<>();
         for (Object item : items) {
             if (attribute != null) {
-                Object part = part(item, attribute);
+                Object part = getAttribute(item, attribute);
                 mapped.add(
                         part instanceof Undefined
-                                ? given.named().getOrDefault("default", part)
+                                ? args.named().getOrDefault("default", part)
                                 : part);
             } else {
-                String filter = Values.text(given.require(0, "filter"));
-                mapped.add(filters.apply(filter, item, given.after(1)));
+                String filter = Values.text(args.require(0, "filter"));
+                mapped.add(filters.apply(filter, item, args.skip(1)));
             }
         }
         return mapped;
     }
 
-    private List<Object> chosen(List<Object> items, Arguments given, boolean holding) {
-        List<Object> chosen = new ArrayList<>();
+    private List<Object> select(List<Object> items, Arguments args, boolean expected) {
+        List<Object> selected = new ArrayList<>();
         for (Object item : items) {
-            if (holds(item, given) == holding) {
-                chosen.add(item);
+            if (passes(item, args) == expected) {
+                selected.add(item);
             }
         }
-        return chosen;
+        return selected;
     }
 
-    private List<Object> chosenByPart(List<Object> items, Arguments given, boolean holding) {
-        Object attribute = given.require(0, "attribute");
-        List<Object> chosen = new ArrayList<>();
+    private List<Object> selectByAttribute(List<Object> items, Arguments args, boolean expected) {
+        Object attribute = args.require(0, "attribute");
+        List<Object> selected = new ArrayList<>();
         for (Object item : items) {
-            if (holds(part(item, attribute), given.after(1)) == holding) {
-                chosen.add(item);
+            if (passes(getAttribute(item, attribute), args.skip(1)) == expected) {
+                selected.add(item);
             }
         }
-        return chosen;
+        return selected;
     }
 
-    private boolean holds(Object value, Arguments test) {
+    private boolean passes(Object value, Arguments test) {
         return test.size() == 0
-                ? Values.truth(value)
+                ? Values.isTruthy(value)
                 : new JinjaTests(operators)
-                        .holds(Values.text(test.positional().getFirst()), value, test.after(1));
+                        .test(Values.text(test.positional().getFirst()), value, test.skip(1));
     }
 
     /**
-     * What elements are compared by: themselves, a part of them, or several with commas between
-     * their names; texts without their case, unless the argument before says otherwise.
+     * Returns an item's comparison key: the item, one attribute, or several comma-separated
+     * attributes. Strings are lowercased unless the preceding {@code case_sensitive} argument is
+     * set.
      */
-    private Object key(Object item, Arguments given, int place) {
-        boolean asItIs = given.flag(place - 1, "case_sensitive");
-        Object attribute = given.get(place, "attribute", None.NONE);
+    private Object sortKey(Object item, Arguments args, int argIndex) {
+        boolean caseSensitive = args.flag(argIndex - 1, "case_sensitive");
+        Object attribute = args.get(argIndex, "attribute", None.NONE);
         if (attribute == None.NONE) {
-            return folded(item, asItIs);
+            return foldCase(item, caseSensitive);
         }
         if (!Values.isText(attribute) || Values.text(attribute).indexOf(',') < 0) {
-            return folded(part(item, attribute), asItIs);
+            return foldCase(getAttribute(item, attribute), caseSensitive);
         }
         List<Object> parts = new ArrayList<>();
         for (String each : Values.text(attribute).split(",", -1)) {
-            parts.add(folded(part(item, each), asItIs));
+            parts.add(foldCase(getAttribute(item, each), caseSensitive));
         }
         return parts;
     }
 
-    private static Object folded(Object key, boolean asItIs) {
-        return !asItIs && Values.isText(key) ? Values.text(key).toLowerCase(Locale.ROOT) : key;
+    private static Object foldCase(Object key, boolean caseSensitive) {
+        return !caseSensitive && Values.isText(key)
+                ? Values.text(key).toLowerCase(Locale.ROOT)
+                : key;
     }
 
-    private List<Object> sorted(List<Object> items, Arguments given) {
+    private List<Object> sort(List<Object> items, Arguments args) {
         List<Object> sorted = new ArrayList<>(items);
         Comparator<Object> order =
-                Comparator.comparing(item -> key(item, given, 2), operators::order);
-        sorted.sort(given.flag(0, "reverse") ? order.reversed() : order);
+                Comparator.comparing(item -> sortKey(item, args, 2), operators::order);
+        sorted.sort(args.flag(0, "reverse") ? order.reversed() : order);
         return sorted;
     }
 
-    private Object dictSorted(Object value, Arguments given) {
+    private Object dictSort(Object value, Arguments args) {
         if (!(value instanceof Map<?, ?> map)) {
             throw TemplateException.failed("dictsort is for dicts");
         }
-        int by = Values.text(given.get(1, "by", "key")).equals("value") ? 1 : 0;
+        int sortIndex = Values.text(args.get(1, "by", "key")).equals("value") ? 1 : 0;
         List<Tuple> entries = new ArrayList<>();
         map.forEach((key, item) -> entries.add(Tuple.of(key, item)));
         Comparator<Tuple> order =
                 Comparator.comparing(
-                        entry -> folded(entry.get(by), given.flag(0, "case_sensitive")),
+                        entry -> foldCase(entry.get(sortIndex), args.flag(0, "case_sensitive")),
                         operators::order);
-        entries.sort(given.flag(2, "reverse") ? order.reversed() : order);
+        entries.sort(args.flag(2, "reverse") ? order.reversed() : order);
         return new ArrayList<Object>(entries);
     }
 
-    private List<Object> unique(List<Object> items, Arguments given) {
+    private List<Object> unique(List<Object> items, Arguments args) {
         List<Object> keys = new ArrayList<>();
         List<Object> unique = new ArrayList<>();
         for (Object item : items) {
-            Object key = key(item, given, 1);
+            Object key = sortKey(item, args, 1);
             budget.steps(keys.size());
             if (!operators.contains(keys, key)) {
                 keys.add(key);
@@ -202,21 +205,22 @@ final class SequenceFilters {
         return unique;
     }
 
-    private List<Object> grouped(List<Object> items, Arguments given) {
-        Object attribute = given.require(0, "attribute");
-        boolean asItIs = given.flag(2, "case_sensitive");
+    private List<Object> groupBy(List<Object> items, Arguments args) {
+        Object attribute = args.require(0, "attribute");
+        boolean caseSensitive = args.flag(2, "case_sensitive");
         List<Tuple> keyed = new ArrayList<>();
         for (Object item : items) {
-            Object key = part(item, attribute);
-            keyed.add(
-                    Tuple.of(key instanceof Undefined ? given.get(1, "default", key) : key, item));
+            Object key = getAttribute(item, attribute);
+            keyed.add(Tuple.of(key instanceof Undefined ? args.get(1, "default", key) : key, item));
         }
-        keyed.sort(Comparator.comparing(pair -> folded(pair.getFirst(), asItIs), operators::order));
+        keyed.sort(
+                Comparator.comparing(
+                        pair -> foldCase(pair.getFirst(), caseSensitive), operators::order));
         List<Object> groups = new ArrayList<>();
         Tuple.Group last = null;
         for (Tuple pair : keyed) {
-            Object key = folded(pair.getFirst(), asItIs);
-            if (last == null || !operators.equal(folded(last.getFirst(), asItIs), key)) {
+            Object key = foldCase(pair.getFirst(), caseSensitive);
+            if (last == null || !operators.equal(foldCase(last.getFirst(), caseSensitive), key)) {
                 last = new Tuple.Group(pair.getFirst(), new ArrayList<>());
                 groups.add(last);
             }
@@ -225,9 +229,9 @@ final class SequenceFilters {
         return groups;
     }
 
-    private static List<Object> batches(List<Object> items, Arguments given) {
-        int size = Math.max(1, given.whole(0, "linecount", 1));
-        Object filler = given.get(1, "fill_with", None.NONE);
+    private static List<Object> batches(List<Object> items, Arguments args) {
+        int size = Math.max(1, args.integer(0, "linecount", 1));
+        Object filler = args.get(1, "fill_with", None.NONE);
         List<Object> batches = new ArrayList<>();
         for (int begin = 0; begin < items.size(); begin += size) {
             int end = Math.min(items.size(), begin + size);
@@ -240,23 +244,23 @@ final class SequenceFilters {
         return batches;
     }
 
-    private Object sum(List<Object> items, Arguments given) {
-        Object attribute = given.get(0, "attribute", None.NONE);
-        Object sum = given.get(1, "start", 0L);
+    private Object sum(List<Object> items, Arguments args) {
+        Object attribute = args.get(0, "attribute", None.NONE);
+        Object sum = args.get(1, "start", 0L);
         for (Object item : items) {
-            Object part = attribute == None.NONE ? item : part(item, attribute);
+            Object part = attribute == None.NONE ? item : getAttribute(item, attribute);
             sum = operators.binary("+", sum, part);
         }
         return sum;
     }
 
-    private Object extreme(List<Object> items, Arguments given, boolean most) {
+    private Object minOrMax(List<Object> items, Arguments args, boolean max) {
         Comparator<Object> order =
-                Comparator.comparing(item -> key(item, given, 1), operators::order);
+                Comparator.comparing(item -> sortKey(item, args, 1), operators::order);
         Object best = null;
         for (Object item : items) {
             int compared = best == null ? 1 : order.compare(item, best);
-            best = best == null || (most ? compared > 0 : compared < 0) ? item : best;
+            best = best == null || (max ? compared > 0 : compared < 0) ? item : best;
         }
         return best == null ? empty() : best;
     }

@@ -3,9 +3,9 @@ package coop.sahkar.worker.chattemplate;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What writes text, sets names, or decides what does. */
+/** A statement node of a template's syntax tree. */
 sealed interface Statement {
-    /** Text as it stands. */
+    /** Literal text. */
     record Text(String text) implements Statement {}
 
     /** {@code {{ value }}} */
@@ -14,17 +14,17 @@ sealed interface Statement {
     /** {@code if … elif … else}; the last branch may have no test. */
     record If(List<Branch> branches) implements Statement {}
 
-    /** One of the ways an {@code if} may go. */
+    /** One branch of an {@code if}. */
     record Branch(@Nullable Expression test, List<Statement> body) {}
 
-    /** {@code for target in values if test}; {@code otherwise} where there was nothing. */
+    /** {@code for target in values if test}; {@code elseBody} runs if there are no items. */
     record For(
             Target target,
             Expression values,
             @Nullable Expression test,
             boolean recursive,
             List<Statement> body,
-            List<Statement> otherwise)
+            List<Statement> elseBody)
             implements Statement {}
 
     /** {@code set target = value} */
@@ -33,7 +33,7 @@ sealed interface Statement {
     /**
      * {@code set target | filter … endset}
      *
-     * @param value made of what {@link Parser#CAPTURED} stands for: the text within
+     * @param value an expression over {@link Parser#CAPTURED}, which holds the rendered body
      */
     record AssignBlock(Target target, Expression value, List<Statement> body)
             implements Statement {}
@@ -44,11 +44,11 @@ sealed interface Statement {
     /** {@code macro name(parameters)} */
     record DefineMacro(MacroDefinition macro) implements Statement {}
 
-    /** {@code call(parameters) function(…)}: what stands within is its {@code caller}. */
+    /** {@code call(parameters) function(…)}: the body becomes the function's {@code caller}. */
     record CallBlock(MacroDefinition caller, Expression.Call call) implements Statement {}
 
-    /** {@code with a = 1}, and other blocks whose names end with them. */
-    record ScopedBlock(List<Assign> names, List<Statement> body) implements Statement {}
+    /** {@code with a = 1}, and other blocks that open a new scope. */
+    record ScopedBlock(List<Assign> bindings, List<Statement> body) implements Statement {}
 
     /** {@code break} */
     record Break() implements Statement {}
@@ -56,21 +56,21 @@ sealed interface Statement {
     /** {@code continue} */
     record Continue() implements Statement {}
 
-    /** A body that can be called. */
+    /** The name, parameters and body of a macro. */
     record MacroDefinition(String name, List<Parameter> parameters, List<Statement> body) {}
 
-    /** What a macro may be given. */
-    record Parameter(String name, @Nullable Expression otherwise) {}
+    /** A macro parameter. */
+    record Parameter(String name, @Nullable Expression defaultValue) {}
 
-    /** What can be set. */
+    /** An assignment target. */
     sealed interface Target {
-        /** A name. */
+        /** A variable. */
         record Name(String name) implements Target {}
 
         /** An attribute of a namespace. */
         record Attribute(String namespace, String name) implements Target {}
 
-        /** Several at once. */
+        /** A tuple of targets to unpack into. */
         record Unpack(List<Target> targets) implements Target {}
     }
 }

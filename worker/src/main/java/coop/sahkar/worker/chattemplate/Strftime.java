@@ -8,7 +8,7 @@ import java.time.temporal.IsoFields;
 import java.time.temporal.WeekFields;
 import java.util.Locale;
 
-/** Times as C's {@code strftime} writes them where nobody has set a language. */
+/** Formats times like C's {@code strftime} in the default "C" locale. */
 final class Strftime {
     private Strftime() {}
 
@@ -31,38 +31,41 @@ final class Strftime {
 
     private static String field(LocalDateTime time, char field) {
         return switch (field) {
-            case 'Y' -> by(time, "yyyy");
-            case 'y' -> by(time, "yy");
-            case 'm' -> by(time, "MM");
-            case 'B' -> by(time, "MMMM");
-            case 'b', 'h' -> by(time, "MMM");
-            case 'd' -> by(time, "dd");
+            case 'Y' -> formatWith(time, "yyyy");
+            case 'y' -> formatWith(time, "yy");
+            case 'm' -> formatWith(time, "MM");
+            case 'B' -> formatWith(time, "MMMM");
+            case 'b', 'h' -> formatWith(time, "MMM");
+            case 'd' -> formatWith(time, "dd");
             case 'k' -> "%2d".formatted(time.getHour());
-            case 'l' -> "%2s".formatted(by(time, "h"));
-            case 'P' -> by(time, "a").toLowerCase(Locale.ROOT);
-            case 'C' -> by(time, "yyyy").substring(0, 2);
+            case 'l' -> "%2s".formatted(formatWith(time, "h"));
+            case 'P' -> formatWith(time, "a").toLowerCase(Locale.ROOT);
+            case 'C' -> formatWith(time, "yyyy").substring(0, 2);
             case 'G' -> Integer.toString(time.get(IsoFields.WEEK_BASED_YEAR));
             case 'V' -> "%02d".formatted(time.get(IsoFields.WEEK_OF_WEEK_BASED_YEAR));
             case 'U' -> "%02d".formatted(time.get(WeekFields.of(DayOfWeek.SUNDAY, 7).weekOfYear()));
             case 'W' -> "%02d".formatted(time.get(WeekFields.of(DayOfWeek.MONDAY, 7).weekOfYear()));
             case 's' -> Long.toString(time.toEpochSecond(ZoneOffset.UTC));
             case 'e' -> "%2d".formatted(time.getDayOfMonth());
-            case 'A' -> by(time, "EEEE");
-            case 'a' -> by(time, "EEE");
-            case 'H' -> by(time, "HH");
-            case 'I' -> by(time, "hh");
-            case 'M' -> by(time, "mm");
-            case 'S' -> by(time, "ss");
-            case 'f' -> by(time, "SSSSSS");
-            case 'p' -> by(time, "a");
-            case 'j' -> by(time, "DDD");
+            case 'A' -> formatWith(time, "EEEE");
+            case 'a' -> formatWith(time, "EEE");
+            case 'H' -> formatWith(time, "HH");
+            case 'I' -> formatWith(time, "hh");
+            case 'M' -> formatWith(time, "mm");
+            case 'S' -> formatWith(time, "ss");
+            case 'f' -> formatWith(time, "SSSSSS");
+            case 'p' -> formatWith(time, "a");
+            case 'j' -> formatWith(time, "DDD");
             case 'u' -> Integer.toString(time.getDayOfWeek().getValue());
             case 'w' -> Integer.toString(time.getDayOfWeek().getValue() % 7);
-            case 'F' -> by(time, "yyyy-MM-dd");
-            case 'T', 'X' -> by(time, "HH:mm:ss");
-            case 'R' -> by(time, "HH:mm");
-            case 'D', 'x' -> by(time, "MM/dd/yy");
-            case 'c' -> by(time, "EEE MMM ") + field(time, 'e') + by(time, " HH:mm:ss yyyy");
+            case 'F' -> formatWith(time, "yyyy-MM-dd");
+            case 'T', 'X' -> formatWith(time, "HH:mm:ss");
+            case 'R' -> formatWith(time, "HH:mm");
+            case 'D', 'x' -> formatWith(time, "MM/dd/yy");
+            case 'c' ->
+                    formatWith(time, "EEE MMM ")
+                            + field(time, 'e')
+                            + formatWith(time, " HH:mm:ss yyyy");
             case 'z', 'Z' -> "";
             case 'n' -> "\n";
             case 't' -> "\t";
@@ -71,7 +74,7 @@ final class Strftime {
         };
     }
 
-    private static String by(LocalDateTime time, String pattern) {
+    private static String formatWith(LocalDateTime time, String pattern) {
         return time.format(DateTimeFormatter.ofPattern(pattern, Locale.ENGLISH));
     }
 }

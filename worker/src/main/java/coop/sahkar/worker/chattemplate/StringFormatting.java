@@ -6,7 +6,7 @@ import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Texts with places for values: {@code '%s' % value} and {@code '{}'.format(value)}. */
+/** Python string formatting: {@code '%s' % value} and {@code '{}'.format(value)}. */
 final class StringFormatting {
     private static final Pattern PERCENT =
             Pattern.compile("%(?:\\((\\w+)\\))?([-+ 0#]*)(\\d{0,4})(?:\\.(\\d{1,3}))?([a-zA-Z%])");
@@ -15,28 +15,29 @@ final class StringFormatting {
 
     private StringFormatting() {}
 
-    static Object percent(Object format, Object given, RenderBudget budget) {
-        List<Object> values = given instanceof Tuple tuple ? List.copyOf(tuple) : List.of(given);
+    static Object percent(Object format, Object args, RenderBudget budget) {
+        List<Object> values = args instanceof Tuple tuple ? List.copyOf(tuple) : List.of(args);
         Iterator<Object> next = values.iterator();
-        Matcher places = PERCENT.matcher(Values.text(format));
+        Matcher matcher = PERCENT.matcher(Values.text(format));
         StringBuilder text = new StringBuilder();
-        while (places.find()) {
-            String kind = places.group(5);
-            String value = kind.equals("%") ? "%" : form(places).write(pick(places, given, next));
-            places.appendReplacement(text, Matcher.quoteReplacement(value));
-            budget.text(text.length());
+        while (matcher.find()) {
+            String kind = matcher.group(5);
+            String value =
+                    kind.equals("%") ? "%" : spec(matcher).format(argumentFor(matcher, args, next));
+            matcher.appendReplacement(text, Matcher.quoteReplacement(value));
+            budget.chargeText(text.length());
         }
-        boolean several =
-                given instanceof Map || (given instanceof List && !(given instanceof Tuple));
-        if (next.hasNext() && !several) {
+        boolean isContainer =
+                args instanceof Map || (args instanceof List && !(args instanceof Tuple));
+        if (next.hasNext() && !isContainer) {
             throw TemplateException.failed("a format has fewer places than there are values");
         }
-        return places.appendTail(text).toString();
+        return matcher.appendTail(text).toString();
     }
 
-    private static Object pick(Matcher places, Object given, Iterator<Object> next) {
-        String name = places.group(1);
-        if (name != null && given instanceof Map<?, ?> map && map.get(name) != null) {
+    private static Object argumentFor(Matcher matcher, Object args, Iterator<Object> next) {
+        String name = matcher.group(1);
+        if (name != null && args instanceof Map<?, ?> map && map.get(name) != null) {
             return map.get(name);
         }
         if (name != null || !next.hasNext()) {
@@ -45,47 +46,50 @@ final class StringFormatting {
         return next.next();
     }
 
-    private static FormatSpec form(Matcher place) {
-        String flags = place.group(2);
-        char kind = place.group(5).charAt(0);
+    private static FormatSpec spec(Matcher matcher) {
+        String flags = matcher.group(2);
+        char kind = matcher.group(5).charAt(0);
         boolean zeros = flags.contains("0") && "src".indexOf(kind) < 0;
         return new FormatSpec(
                 zeros && !flags.contains("-") ? "0" : " ",
                 flags.contains("-") ? '<' : zeros ? '=' : '>',
                 flags.contains("+") ? '+' : flags.contains(" ") ? ' ' : '-',
                 flags.contains("#"),
-                FormatSpec.number(place.group(3), 0),
+                FormatSpec.parseInt(matcher.group(3), 0),
                 "",
-                FormatSpec.number(place.group(4), -1),
+                FormatSpec.parseInt(matcher.group(4), -1),
                 kind);
     }
 
-    /** {@code format(…)}, whose places may have names and forms, but no parts of values. */
-    static String braces(String format, Arguments given, RenderBudget budget) {
-        Matcher places = BRACES.matcher(format);
+    /**
+     * Implements {@code format(…)}. Fields may have names and format specs, but no attribute or
+     * index access.
+     */
+    static String braces(String format, Arguments args, RenderBudget budget) {
+        Matcher matcher = BRACES.matcher(format);
         StringBuilder text = new StringBuilder();
         int next = 0;
-        while (places.find()) {
-            String name = places.group(1);
+        while (matcher.find()) {
+            String name = matcher.group(1);
             String value;
             if (name != null) {
                 boolean numbered = name.isEmpty() || Character.isDigit(name.charAt(0));
-                int place = name.isEmpty() ? next++ : FormatSpec.number(numbered ? name : "", 0);
-                Object found = numbered ? given.find(place, "") : given.named().get(name);
+                int index = name.isEmpty() ? next++ : FormatSpec.parseInt(numbered ? name : "", 0);
+                Object found = numbered ? args.find(index, "") : args.named().get(name);
                 if (found == null) {
                     throw TemplateException.failed("a format has a place without a value");
                 }
-                Object shown = "r".equals(places.group(2)) ? PythonText.shown(found) : found;
-                String form = places.group(3) == null ? "" : places.group(3);
-                value = FormatSpec.of(form, shown).write(shown);
-            } else if (places.group().length() == 2) {
-                value = places.group().substring(1);
+                Object converted = "r".equals(matcher.group(2)) ? PythonText.repr(found) : found;
+                String spec = matcher.group(3) == null ? "" : matcher.group(3);
+                value = FormatSpec.parse(spec, converted).format(converted);
+            } else if (matcher.group().length() == 2) {
+                value = matcher.group().substring(1);
             } else {
                 throw TemplateException.failed("a format has a brace that says nothing");
             }
-            places.appendReplacement(text, Matcher.quoteReplacement(value));
-            budget.text(text.length());
+            matcher.appendReplacement(text, Matcher.quoteReplacement(value));
+            budget.chargeText(text.length());
         }
-        return places.appendTail(text).toString();
+        return matcher.appendTail(text).toString();
     }
 }

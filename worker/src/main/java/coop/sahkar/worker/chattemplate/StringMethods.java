@@ -12,52 +12,57 @@ import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** The methods of Python's texts. */
+/** The methods of Python's {@code str}. */
 final class StringMethods {
     private static final Map<String, Method> METHODS = new HashMap<>();
 
     private interface Method {
-        Object call(String text, Arguments given, RenderBudget budget);
+        Object call(String text, Arguments args, RenderBudget budget);
     }
 
     static {
-        plain("lower", text -> text.toLowerCase(Locale.ROOT));
-        plain("casefold", text -> text.toUpperCase(Locale.ROOT).toLowerCase(Locale.ROOT));
-        plain("upper", text -> text.toUpperCase(Locale.ROOT));
-        plain("capitalize", StringMethods::capitalized);
-        plain("title", StringMethods::titled);
-        METHODS.put("strip", (text, given, _) -> strip(text, given.text(0, "chars"), true, true));
-        METHODS.put("lstrip", (text, given, _) -> strip(text, given.text(0, "chars"), true, false));
-        METHODS.put("rstrip", (text, given, _) -> strip(text, given.text(0, "chars"), false, true));
-        METHODS.put("split", (text, given, _) -> split(text, given, false));
-        METHODS.put("rsplit", (text, given, _) -> split(text, given, true));
-        METHODS.put("splitlines", (text, given, _) -> lines(text, given.flag(0, "keepends")));
-        METHODS.put("partition", (text, given, _) -> parted(text, given, text.indexOf(sep(given))));
+        registerTransform("lower", text -> text.toLowerCase(Locale.ROOT));
+        registerTransform(
+                "casefold", text -> text.toUpperCase(Locale.ROOT).toLowerCase(Locale.ROOT));
+        registerTransform("upper", text -> text.toUpperCase(Locale.ROOT));
+        registerTransform("capitalize", StringMethods::capitalize);
+        registerTransform("title", StringMethods::title);
+        METHODS.put("strip", (text, args, _) -> strip(text, args.text(0, "chars"), true, true));
+        METHODS.put("lstrip", (text, args, _) -> strip(text, args.text(0, "chars"), true, false));
+        METHODS.put("rstrip", (text, args, _) -> strip(text, args.text(0, "chars"), false, true));
+        METHODS.put("split", (text, args, _) -> split(text, args, false));
+        METHODS.put("rsplit", (text, args, _) -> split(text, args, true));
+        METHODS.put("splitlines", (text, args, _) -> lines(text, args.flag(0, "keepends")));
+        METHODS.put(
+                "partition",
+                (text, args, _) -> partition(text, args, text.indexOf(substringArg(args))));
         METHODS.put(
                 "rpartition",
-                (text, given, _) -> {
-                    int at = text.lastIndexOf(sep(given));
-                    return at < 0 ? Tuple.of("", "", text) : parted(text, given, at);
+                (text, args, _) -> {
+                    int index = text.lastIndexOf(substringArg(args));
+                    return index < 0 ? Tuple.of("", "", text) : partition(text, args, index);
                 });
-        METHODS.put("startswith", (text, given, _) -> touches(text, given, String::startsWith));
-        METHODS.put("endswith", (text, given, _) -> touches(text, given, String::endsWith));
+        METHODS.put("startswith", (text, args, _) -> matchesAffix(text, args, String::startsWith));
+        METHODS.put("endswith", (text, args, _) -> matchesAffix(text, args, String::endsWith));
         METHODS.put("replace", StringMethods::replace);
         METHODS.put("join", StringMethods::join);
-        METHODS.put("find", (text, given, _) -> place(text, given, String::indexOf));
-        METHODS.put("rfind", (text, given, _) -> place(text, given, String::lastIndexOf));
-        METHODS.put("index", (text, given, _) -> known(place(text, given, String::indexOf)));
-        METHODS.put("rindex", (text, given, _) -> known(place(text, given, String::lastIndexOf)));
-        METHODS.put("count", (text, given, _) -> count(within(text, given), sep(given)));
+        METHODS.put("find", (text, args, _) -> indexOf(text, args, String::indexOf));
+        METHODS.put("rfind", (text, args, _) -> indexOf(text, args, String::lastIndexOf));
+        METHODS.put("index", (text, args, _) -> requireFound(indexOf(text, args, String::indexOf)));
+        METHODS.put(
+                "rindex",
+                (text, args, _) -> requireFound(indexOf(text, args, String::lastIndexOf)));
+        METHODS.put("count", (text, args, _) -> count(slice(text, args), substringArg(args)));
         METHODS.put(
                 "removeprefix",
-                (text, given, _) -> {
-                    String begin = sep(given);
+                (text, args, _) -> {
+                    String begin = substringArg(args);
                     return text.startsWith(begin) ? text.substring(begin.length()) : text;
                 });
         METHODS.put(
                 "removesuffix",
-                (text, given, _) -> {
-                    String end = sep(given);
+                (text, args, _) -> {
+                    String end = substringArg(args);
                     return text.endsWith(end)
                             ? text.substring(0, text.length() - end.length())
                             : text;
@@ -65,82 +70,82 @@ final class StringMethods {
         METHODS.put("format", StringFormatting::braces);
         METHODS.put(
                 "zfill",
-                (text, given, budget) -> {
-                    int width = given.whole(0, "width", 0);
-                    budget.text(width);
-                    return new FormatSpec("0", '=', '-', false, width, "", -1, 's').write(text);
+                (text, args, budget) -> {
+                    int width = args.integer(0, "width", 0);
+                    budget.chargeText(width);
+                    return new FormatSpec("0", '=', '-', false, width, "", -1, 's').format(text);
                 });
-        METHODS.put("ljust", (text, given, budget) -> filled(text, given, '<', budget));
-        METHODS.put("rjust", (text, given, budget) -> filled(text, given, '>', budget));
-        METHODS.put("center", (text, given, budget) -> filled(text, given, '^', budget));
-        all("isdigit", Character::isDigit);
-        all("isnumeric", Character::isDigit);
-        all("isdecimal", Character::isDigit);
-        all("isalpha", Character::isLetter);
-        all("isalnum", Character::isLetterOrDigit);
-        all("isspace", PythonText::blank);
-        METHODS.put("isupper", (text, _, _) -> cased(text, text.toUpperCase(Locale.ROOT)));
-        METHODS.put("islower", (text, _, _) -> cased(text, text.toLowerCase(Locale.ROOT)));
+        METHODS.put("ljust", (text, args, budget) -> pad(text, args, '<', budget));
+        METHODS.put("rjust", (text, args, budget) -> pad(text, args, '>', budget));
+        METHODS.put("center", (text, args, budget) -> pad(text, args, '^', budget));
+        registerPredicate("isdigit", Character::isDigit);
+        registerPredicate("isnumeric", Character::isDigit);
+        registerPredicate("isdecimal", Character::isDigit);
+        registerPredicate("isalpha", Character::isLetter);
+        registerPredicate("isalnum", Character::isLetterOrDigit);
+        registerPredicate("isspace", PythonText::isSpace);
+        METHODS.put("isupper", (text, _, _) -> hasCase(text, text.toUpperCase(Locale.ROOT)));
+        METHODS.put("islower", (text, _, _) -> hasCase(text, text.toLowerCase(Locale.ROOT)));
     }
 
     private StringMethods() {}
 
-    private static void plain(String name, UnaryOperator<String> change) {
-        METHODS.put(name, (text, _, _) -> change.apply(text));
+    private static void registerTransform(String name, UnaryOperator<String> transform) {
+        METHODS.put(name, (text, _, _) -> transform.apply(text));
     }
 
-    private static void all(String name, IntPredicate kind) {
-        METHODS.put(name, (text, _, _) -> !text.isEmpty() && text.codePoints().allMatch(kind));
+    private static void registerPredicate(String name, IntPredicate predicate) {
+        METHODS.put(name, (text, _, _) -> !text.isEmpty() && text.codePoints().allMatch(predicate));
     }
 
-    /** A method of a text, ready to be called; null if texts have no such method. */
+    /** Returns the method bound to a string; null if there is no such method. */
     static @Nullable Function find(String name, Object text, RenderBudget budget) {
         Method method = METHODS.get(name);
         if (method == null) {
             return null;
         }
-        return given -> {
-            budget.text(Values.text(text).length());
-            Object result = method.call(Values.text(text), given, budget);
-            return text instanceof Markup && result instanceof String same
-                    ? new Markup(same)
+        return args -> {
+            budget.chargeText(Values.text(text).length());
+            Object result = method.call(Values.text(text), args, budget);
+            return text instanceof Markup && result instanceof String converted
+                    ? new Markup(converted)
                     : result;
         };
     }
 
-    static Object call(String name, Object text, Arguments given, RenderBudget budget) {
+    static Object call(String name, Object text, Arguments args, RenderBudget budget) {
         Function method = find(name, text, budget);
         if (method == null) {
             throw TemplateException.failed("texts have no method '%s'", name);
         }
-        return method.call(given);
+        return method.call(args);
     }
 
-    private static String sep(Arguments given) {
-        return Values.text(given.require(0, "sub"));
+    private static String substringArg(Arguments args) {
+        return Values.text(args.require(0, "sub"));
     }
 
     static String strip(String text, @Nullable String characters, boolean begin, boolean end) {
         if (characters == null) {
-            String rest = begin ? PythonText.stripBegin(text) : text;
+            String rest = begin ? PythonText.stripStart(text) : text;
             return end ? PythonText.stripEnd(rest) : rest;
         }
-        int[] all = text.codePoints().toArray();
+        int[] codePoints = text.codePoints().toArray();
         int from = 0;
-        int to = all.length;
-        while (begin && from < to && characters.indexOf(all[from]) >= 0) {
+        int to = codePoints.length;
+        while (begin && from < to && characters.indexOf(codePoints[from]) >= 0) {
             from++;
         }
-        while (end && to > from && characters.indexOf(all[to - 1]) >= 0) {
+        while (end && to > from && characters.indexOf(codePoints[to - 1]) >= 0) {
             to--;
         }
-        return new String(all, from, to - from);
+        return new String(codePoints, from, to - from);
     }
 
-    private static List<Object> split(String text, Arguments given, boolean fromEnd) {
-        String separator = given.text(0, "sep");
-        int most = given.whole(1, "maxsplit", -1);
-        int left = most < 0 ? Integer.MAX_VALUE : most;
+    private static List<Object> split(String text, Arguments args, boolean fromEnd) {
+        String separator = args.text(0, "sep");
+        int maxCount = args.integer(1, "maxsplit", -1);
+        int splitsLeft = maxCount < 0 ? Integer.MAX_VALUE : maxCount;
         if (separator != null && separator.isEmpty()) {
             throw TemplateException.failed("a text cannot be split at nothing");
         }
@@ -148,32 +153,33 @@ final class StringMethods {
         String rest = text;
         while (true) {
             if (separator == null) {
-                rest = fromEnd ? PythonText.stripEnd(rest) : PythonText.stripBegin(rest);
+                rest = fromEnd ? PythonText.stripEnd(rest) : PythonText.stripStart(rest);
                 if (rest.isEmpty()) {
                     break;
                 }
             }
-            int[] cut = left-- > 0 ? cut(rest, separator, fromEnd) : null;
-            if (cut == null) {
+            int[] match = splitsLeft-- > 0 ? findSeparator(rest, separator, fromEnd) : null;
+            if (match == null) {
                 parts.add(rest);
                 break;
             }
-            parts.add(fromEnd ? rest.substring(cut[1]) : rest.substring(0, cut[0]));
-            rest = fromEnd ? rest.substring(0, cut[0]) : rest.substring(cut[1]);
+            parts.add(fromEnd ? rest.substring(match[1]) : rest.substring(0, match[0]));
+            rest = fromEnd ? rest.substring(0, match[0]) : rest.substring(match[1]);
         }
         return fromEnd ? parts.reversed() : parts;
     }
 
-    /** Where the next separator begins and ends; null if there is none. */
-    private static int @Nullable [] cut(String text, @Nullable String separator, boolean fromEnd) {
+    /** Returns the start and end of the next separator; null if there is none. */
+    private static int @Nullable [] findSeparator(
+            String text, @Nullable String separator, boolean fromEnd) {
         if (separator != null) {
-            int at = fromEnd ? text.lastIndexOf(separator) : text.indexOf(separator);
-            return at < 0 ? null : new int[] {at, at + separator.length()};
+            int index = fromEnd ? text.lastIndexOf(separator) : text.indexOf(separator);
+            return index < 0 ? null : new int[] {index, index + separator.length()};
         }
         for (int i = 0; i < text.length(); i++) {
-            int at = fromEnd ? text.length() - 1 - i : i;
-            if (PythonText.blank(text.charAt(at))) {
-                return new int[] {at, at + 1};
+            int index = fromEnd ? text.length() - 1 - i : i;
+            if (PythonText.isSpace(text.charAt(index))) {
+                return new int[] {index, index + 1};
             }
         }
         return null;
@@ -189,8 +195,8 @@ final class StringMethods {
                     || c == 0x85
                     || c == 0x2028
                     || c == 0x2029) {
-                boolean two = c == '\r' && i + 1 < text.length() && text.charAt(i + 1) == '\n';
-                int end = two ? i + 2 : i + 1;
+                boolean crlf = c == '\r' && i + 1 < text.length() && text.charAt(i + 1) == '\n';
+                int end = crlf ? i + 2 : i + 1;
                 lines.add(text.substring(begin, keepEnds ? end : i));
                 begin = end;
                 i = end - 1;
@@ -202,94 +208,98 @@ final class StringMethods {
         return lines;
     }
 
-    private static Tuple parted(String text, Arguments given, int at) {
-        String separator = sep(given);
-        return at < 0
+    private static Tuple partition(String text, Arguments args, int index) {
+        String separator = substringArg(args);
+        return index < 0
                 ? Tuple.of(text, "", "")
                 : Tuple.of(
-                        text.substring(0, at), separator, text.substring(at + separator.length()));
+                        text.substring(0, index),
+                        separator,
+                        text.substring(index + separator.length()));
     }
 
-    private static boolean touches(
-            String text, Arguments given, BiPredicate<String, String> touching) {
-        Object wanted = given.require(0, "prefix");
-        List<Object> any = wanted instanceof Tuple several ? several : List.of(wanted);
-        String part = within(text, given);
-        return any.stream().anyMatch(each -> touching.test(part, Values.text(each)));
+    private static boolean matchesAffix(
+            String text, Arguments args, BiPredicate<String, String> matcher) {
+        Object affix = args.require(0, "prefix");
+        List<Object> candidates = affix instanceof Tuple tuple ? tuple : List.of(affix);
+        String part = slice(text, args);
+        return candidates.stream().anyMatch(each -> matcher.test(part, Values.text(each)));
     }
 
-    /** The part of a text that a call's second and third argument bound. */
-    private static String within(String text, Arguments given) {
+    /** Returns the substring selected by the call's optional start and end arguments. */
+    private static String slice(String text, Arguments args) {
         int length = Values.length(text);
-        int begin = bound(given, 1, 0, length);
-        int end = Math.max(begin, bound(given, 2, length, length));
+        int begin = bound(args, 1, 0, length);
+        int end = Math.max(begin, bound(args, 2, length, length));
         return text.substring(text.offsetByCodePoints(0, begin), text.offsetByCodePoints(0, end));
     }
 
-    private static int bound(Arguments given, int place, int otherwise, int length) {
-        Object asked = given.get(place, "", None.NONE);
-        int at = asked == None.NONE ? otherwise : Values.index(asked);
-        return Math.clamp(at < 0 ? at + length : at, 0, length);
+    private static int bound(Arguments args, int position, int fallback, int length) {
+        Object requested = args.get(position, "", None.NONE);
+        int index = requested == None.NONE ? fallback : Values.toInt(requested);
+        return Math.clamp(index < 0 ? index + length : index, 0, length);
     }
 
-    static Object replace(String text, Arguments given, RenderBudget budget) {
-        String old = Values.text(given.require(0, "old"));
-        String other = Values.text(given.require(1, "new"));
-        int most = given.whole(2, "count", -1);
+    static Object replace(String text, Arguments args, RenderBudget budget) {
+        String old = Values.text(args.require(0, "old"));
+        String replacement = Values.text(args.require(1, "new"));
+        int maxCount = args.integer(2, "count", -1);
         long found = old.isEmpty() ? text.length() + 1L : count(text, old);
-        budget.text(text.length() + found * Math.max(0, other.length() - old.length()));
-        if (most < 0 || most >= found) {
-            return text.replace(old, other);
+        budget.chargeText(text.length() + found * Math.max(0, replacement.length() - old.length()));
+        if (maxCount < 0 || maxCount >= found) {
+            return text.replace(old, replacement);
         }
         StringBuilder result = new StringBuilder();
         int begin = 0;
-        for (int i = 0; i < most; i++) {
-            int at = text.indexOf(old, begin);
-            result.append(text, begin, at).append(other);
-            begin = at + old.length();
+        for (int i = 0; i < maxCount; i++) {
+            int index = text.indexOf(old, begin);
+            result.append(text, begin, index).append(replacement);
+            begin = index + old.length();
         }
         return result.append(text.substring(begin)).toString();
     }
 
-    private static String join(String text, Arguments given, RenderBudget budget) {
-        List<Object> items = Values.items(given.require(0, "iterable"));
+    private static String join(String text, Arguments args, RenderBudget budget) {
+        List<Object> items = Values.items(args.require(0, "iterable"));
         long length = 0;
         for (Object item : items) {
             length += Values.text(item).length() + (long) text.length();
         }
-        budget.text(length);
+        budget.chargeText(length);
         return items.stream().map(Values::text).collect(Collectors.joining(text));
     }
 
-    private static long place(
-            String text, Arguments given, ToIntBiFunction<String, String> search) {
-        String part = within(text, given);
-        int at = search.applyAsInt(part, sep(given));
-        return at < 0 ? -1 : bound(given, 1, 0, Values.length(text)) + part.codePointCount(0, at);
+    private static long indexOf(
+            String text, Arguments args, ToIntBiFunction<String, String> search) {
+        String part = slice(text, args);
+        int index = search.applyAsInt(part, substringArg(args));
+        return index < 0
+                ? -1
+                : bound(args, 1, 0, Values.length(text)) + part.codePointCount(0, index);
     }
 
-    private static long known(long place) {
-        if (place < 0) {
+    private static long requireFound(long position) {
+        if (position < 0) {
             throw TemplateException.failed("a text does not contain another");
         }
-        return place;
+        return position;
     }
 
     private static long count(String text, String part) {
         long count = 0;
-        for (int at = text.indexOf(part); at >= 0 && !part.isEmpty(); count++) {
-            at = text.indexOf(part, at + part.length());
+        for (int index = text.indexOf(part); index >= 0 && !part.isEmpty(); count++) {
+            index = text.indexOf(part, index + part.length());
         }
         return part.isEmpty() ? Values.length(text) + 1L : count;
     }
 
-    private static boolean cased(String text, String same) {
-        return text.equals(same)
+    private static boolean hasCase(String text, String converted) {
+        return text.equals(converted)
                 && text.codePoints()
                         .anyMatch(c -> Character.isUpperCase(c) || Character.isLowerCase(c));
     }
 
-    static String capitalized(String text) {
+    static String capitalize(String text) {
         if (text.isEmpty()) {
             return text;
         }
@@ -298,31 +308,31 @@ final class StringMethods {
                 + text.substring(first).toLowerCase(Locale.ROOT);
     }
 
-    private static String titled(String text) {
+    private static String title(String text) {
         StringBuilder result = new StringBuilder(text.length());
-        int[] before = {' '};
+        int[] previous = {' '};
         text.codePoints()
                 .forEach(c -> {
                     result.appendCodePoint(
-                            Character.isLetter(before[0])
+                            Character.isLetter(previous[0])
                                     ? Character.toLowerCase(c)
                                     : Character.toTitleCase(c));
-                    before[0] = c;
+                    previous[0] = c;
                 });
         return result.toString();
     }
 
-    private static String filled(String text, Arguments given, char align, RenderBudget budget) {
-        int width = given.whole(0, "width", 0);
-        String with = Values.text(given.get(1, "fillchar", " "));
-        budget.text((long) width * with.length());
+    private static String pad(String text, Arguments args, char align, RenderBudget budget) {
+        int width = args.integer(0, "width", 0);
+        String fill = Values.text(args.get(1, "fillchar", " "));
+        budget.chargeText((long) width * fill.length());
         int missing = Math.max(0, width - Values.length(text));
-        int before =
+        int leftPadding =
                 switch (align) {
                     case '<' -> 0;
                     case '>' -> missing;
                     default -> missing / 2 + (missing & width & 1);
                 };
-        return with.repeat(before) + text + with.repeat(missing - before);
+        return fill.repeat(leftPadding) + text + fill.repeat(missing - leftPadding);
     }
 }

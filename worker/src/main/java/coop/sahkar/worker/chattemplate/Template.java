@@ -9,13 +9,13 @@ import java.util.Map;
 import java.util.stream.Stream;
 
 /**
- * A template that was read, ready to be rendered any number of times. Besides Jinja2's own it knows
- * what those who train models use: {@code raise_exception}, {@code strftime_now}, {@code tojson}
- * without escapes for HTML, {@code break}, {@code continue} and {@code generation}. It reads no
- * files and cannot change what it is given. Safe for use by many threads.
+ * A parsed Jinja2 template that can be rendered any number of times. Also supports the extensions
+ * that chat templates use: {@code raise_exception}, {@code strftime_now}, {@code tojson} without
+ * HTML escaping, {@code break}, {@code continue} and {@code generation}. It cannot read files or
+ * modify its inputs. Thread-safe.
  */
 public final class Template {
-    /** Numbers that {@code range} gives; Jinja2's sandbox has the same bound. */
+    /** Maximum size of a {@code range}; the same limit as Jinja2's sandbox. */
     private static final int MAX_RANGE = 100_000;
 
     private final List<Statement> statements;
@@ -25,35 +25,35 @@ public final class Template {
     }
 
     /**
-     * Reads a template.
+     * Parses a template.
      *
-     * @throws TemplateException if it is not written as Jinja2 wants it
+     * @throws TemplateException on a syntax error
      */
-    public static Template of(String source) {
+    public static Template parse(String source) {
         return new Template(Parser.parse(source));
     }
 
     /**
-     * Renders it.
+     * Renders the template.
      *
-     * @param variables what names stand for: maps, lists, texts, numbers, booleans, or null
-     * @param now what {@code strftime_now} tells
-     * @param mostCharacters of the result, and of each text on the way
-     * @throws TemplateException if that comes to no text
+     * @param variables values may be maps, lists, strings, numbers, booleans or null
+     * @param now the time for {@code strftime_now}
+     * @param maxCharacters maximum length of the result and of every intermediate string
+     * @throws TemplateException if rendering fails
      */
-    public String render(Map<String, ?> variables, LocalDateTime now, int mostCharacters) {
-        RenderBudget budget = new RenderBudget(mostCharacters);
+    public String render(Map<String, ?> variables, LocalDateTime now, int maxCharacters) {
+        RenderBudget budget = new RenderBudget(maxCharacters);
         Scope globals = new Scope(null);
-        globals.set("range", (Function) given -> range(given, budget));
+        globals.set("range", (Function) args -> range(args, budget));
         globals.set("dict", (Function) Template::dict);
         globals.set("namespace", (Function) Template::namespace);
         globals.set("joiner", (Function) Template::joiner);
-        globals.set("raise_exception", (Function) Template::refuse);
+        globals.set("raise_exception", (Function) Template::raiseException);
         globals.set(
                 "strftime_now",
-                (Function) given -> Strftime.format(now, Values.text(given.require(0, "format"))));
+                (Function) args -> Strftime.format(now, Values.text(args.require(0, "format"))));
         Scope scope = new Scope(globals);
-        variables.forEach((name, value) -> scope.set(name, Values.of(value)));
+        variables.forEach((name, value) -> scope.set(name, Values.fromJava(value)));
         try {
             return new Renderer(budget).render(statements, scope);
         } catch (StackOverflowError e) {
@@ -62,29 +62,34 @@ public final class Template {
         }
     }
 
-    /** Values as Jinja2's {@code tojson} writes them for chat templates. */
-    public static String json(Object value, int mostCharacters) {
+    /** Serializes a value like the {@code tojson} filter of chat templates. */
+    public static String toJson(Object value, int maxCharacters) {
         return JsonText.of(
-                Values.of(value), Arguments.NONE, new Operators(new RenderBudget(mostCharacters)));
+                Values.fromJava(value),
+                Arguments.NONE,
+                new Operators(new RenderBudget(maxCharacters)));
     }
 
-    /** What stands between elements: nothing when it is called first. */
-    private static Object joiner(Arguments given) {
+    /**
+     * Implements {@code joiner}: a function that returns "" on its first call and the separator
+     * afterwards.
+     */
+    private static Object joiner(Arguments args) {
         Iterator<Object> texts =
-                Stream.iterate((Object) "", _ -> given.get(0, "sep", ", ")).iterator();
+                Stream.iterate((Object) "", _ -> args.get(0, "sep", ", ")).iterator();
         return (Function) _ -> texts.next();
     }
 
-    private static Object refuse(Arguments given) {
+    private static Object raiseException(Arguments args) {
         throw new TemplateException(
-                TemplateException.Kind.REFUSED, PythonText.of(given.get(0, "message", "")));
+                TemplateException.Kind.REFUSED, PythonText.str(args.get(0, "message", "")));
     }
 
-    private static Object range(Arguments given, RenderBudget budget) {
-        boolean one = given.size() < 2;
-        int from = one ? 0 : given.whole(0, "start", 0);
-        int to = given.whole(one ? 0 : 1, "stop", 0);
-        int step = given.whole(2, "step", 1);
+    private static Object range(Arguments args, RenderBudget budget) {
+        boolean stopOnly = args.size() < 2;
+        int from = stopOnly ? 0 : args.integer(0, "start", 0);
+        int to = args.integer(stopOnly ? 0 : 1, "stop", 0);
+        int step = args.integer(2, "step", 1);
         if (step == 0) {
             throw TemplateException.failed("a range goes on by 0");
         }
@@ -99,25 +104,25 @@ public final class Template {
         return numbers;
     }
 
-    private static Map<Object, Object> dict(Arguments given) {
+    private static Map<Object, Object> dict(Arguments args) {
         Map<Object, Object> dict = new LinkedHashMap<>();
-        for (Object some : given.positional()) {
-            if (some instanceof Map<?, ?> map) {
+        for (Object source : args.positional()) {
+            if (source instanceof Map<?, ?> map) {
                 dict.putAll(map);
             } else {
-                for (Object pair : Values.items(some)) {
-                    List<Object> two = Values.items(pair);
-                    dict.put(Operators.key(two.getFirst()), two.getLast());
+                for (Object pair : Values.items(source)) {
+                    List<Object> keyAndValue = Values.items(pair);
+                    dict.put(Operators.key(keyAndValue.getFirst()), keyAndValue.getLast());
                 }
             }
         }
-        dict.putAll(given.named());
+        dict.putAll(args.named());
         return dict;
     }
 
-    private static Object namespace(Arguments given) {
+    private static Object namespace(Arguments args) {
         Namespace namespace = new Namespace();
-        dict(given).forEach((name, value) -> namespace.attributes.put(Values.text(name), value));
+        dict(args).forEach((name, value) -> namespace.attributes.put(Values.text(name), value));
         return namespace;
     }
 }

@@ -2,22 +2,22 @@ package coop.sahkar.worker.chattemplate;
 
 import java.io.Serial;
 
-/** A template cannot be read, or a rendering came to no text; the message says why. */
+/** Thrown when a template cannot be parsed or rendered. */
 public final class TemplateException extends RuntimeException {
     @Serial private static final long serialVersionUID = 1L;
 
     private final Kind kind;
     private final String problem;
 
-    /** Whose fault it is. */
+    /** The category of the error. */
     public enum Kind {
-        /** The template is not written as Jinja2 wants it. */
+        /** The template is not valid Jinja2. */
         SYNTAX,
-        /** The template does with its values what cannot be done. */
+        /** The template applied an invalid operation to a value. */
         FAILED,
-        /** The template itself says no, by {@code raise_exception}. */
+        /** The template called {@code raise_exception}. */
         REFUSED,
-        /** A rendering took more steps, or more text, than it may. */
+        /** Rendering exceeded a limit on steps, depth or text length. */
         ENDLESS
     }
 
@@ -27,24 +27,24 @@ public final class TemplateException extends RuntimeException {
         this.problem = message;
     }
 
-    /** What went wrong in general. */
+    /** Returns the category of the error. */
     public Kind kind() {
         return kind;
     }
 
-    /** The message. */
+    /** Returns the message, never null. */
     public String problem() {
         return problem;
     }
 
     @SuppressWarnings("AnnotateFormatMethod")
-    static TemplateException failed(String format, Object... about) {
-        return new TemplateException(Kind.FAILED, format.formatted(about));
+    static TemplateException failed(String format, Object... args) {
+        return new TemplateException(Kind.FAILED, format.formatted(args));
     }
 
     @SuppressWarnings("AnnotateFormatMethod")
-    static TemplateException syntax(int line, String format, Object... about) {
+    static TemplateException syntax(int line, String format, Object... args) {
         return new TemplateException(
-                Kind.SYNTAX, "line %d: %s".formatted(line, format.formatted(about)));
+                Kind.SYNTAX, "line %d: %s".formatted(line, format.formatted(args)));
     }
 }

@@ -1,13 +1,13 @@
 package coop.sahkar.worker.chattemplate;
 
 /**
- * A word of a template.
+ * A lexical token of a template.
  *
- * @param text of a string what it stands for, of all else what is written
- * @param line where it stands, from 1
+ * @param text the decoded value of a string literal, otherwise the source text
+ * @param line line number, starting at 1
  */
 record Token(Kind kind, String text, int line) {
-    /** What it is. */
+    /** The token type. */
     enum Kind {
         DATA,
         BLOCK_BEGIN,
@@ -26,8 +26,8 @@ record Token(Kind kind, String text, int line) {
         return (kind == Kind.OPERATOR || kind == Kind.NAME) && text.equals(operatorOrName);
     }
 
-    /** As a message names it. */
-    String shown() {
+    /** Describes the token for error messages. */
+    String describe() {
         return switch (kind) {
             case BLOCK_END -> "%}";
             case PRINT_END -> "}}";

@@ -2,35 +2,35 @@ package coop.sahkar.worker.chattemplate;
 
 import java.util.List;
 
-/** Goes through a template's words. */
+/** A cursor over a template's tokens. */
 final class TokenReader {
     private final List<Token> tokens;
-    private int at;
+    private int position;
 
     TokenReader(List<Token> tokens) {
         this.tokens = tokens;
     }
 
-    Token now() {
-        return tokens.get(at);
+    Token current() {
+        return tokens.get(position);
     }
 
-    Token following() {
-        return tokens.get(Math.min(at + 1, tokens.size() - 1));
+    Token peek() {
+        return tokens.get(Math.min(position + 1, tokens.size() - 1));
     }
 
     Token next() {
-        Token token = now();
-        at = Math.min(at + 1, tokens.size() - 1);
+        Token token = current();
+        position = Math.min(position + 1, tokens.size() - 1);
         return token;
     }
 
     boolean skip(String word) {
-        boolean there = now().is(word);
-        if (there) {
+        boolean matches = current().is(word);
+        if (matches) {
             next();
         }
-        return there;
+        return matches;
     }
 
     void expect(String word) {
@@ -39,9 +39,9 @@ final class TokenReader {
         }
     }
 
-    Token expect(Token.Kind kind, String called) {
-        if (now().kind() != kind) {
-            throw unexpected(called);
+    Token expect(Token.Kind kind, String description) {
+        if (current().kind() != kind) {
+            throw unexpected(description);
         }
         return next();
     }
@@ -50,8 +50,8 @@ final class TokenReader {
         return expect(Token.Kind.NAME, "a name").text();
     }
 
-    TemplateException unexpected(String wanted) {
+    TemplateException unexpected(String expected) {
         return TemplateException.syntax(
-                now().line(), "%s is expected, not %s", wanted, now().shown());
+                current().line(), "%s is expected, not %s", expected, current().describe());
     }
 }

@@ -5,7 +5,10 @@ import java.util.List;
 import java.util.RandomAccess;
 import org.jspecify.annotations.Nullable;
 
-/** Python's tuple: a list that prints otherwise and equals no list. */
+/**
+ * Python's tuple: a list that prints with parentheses and that templates never find equal to a
+ * list.
+ */
 sealed class Tuple extends AbstractList<Object> implements RandomAccess {
     private final List<Object> items;
 
@@ -17,7 +20,7 @@ sealed class Tuple extends AbstractList<Object> implements RandomAccess {
         return new Tuple(List.of(items));
     }
 
-    /** What {@code groupby} makes: what its members have in common, and these. */
+    /** One result of {@code groupby}: the shared key and the group's members. */
     static final class Group extends Tuple implements MemberAccess.Attributes {
         final List<Object> members;
 

@@ -1,13 +1,13 @@
 package coop.sahkar.worker.chattemplate;
 
 /**
- * What a name stands for that nobody has set: it prints as nothing, is false and has no elements;
- * whoever does more with it fails.
+ * Jinja's undefined value: it prints as an empty string, is falsy and iterates as empty; any other
+ * use fails.
  *
- * @param problem the sentence to fail with
+ * @param problem the error message for such a use
  */
 record Undefined(String problem) {
-    static Undefined name(String name) {
+    static Undefined variable(String name) {
         return new Undefined("'" + name + "' is undefined");
     }
 

@@ -8,38 +8,38 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The values that templates reckon with, and what Python makes of them: {@link String}, {@link
- * Long}, {@link Double}, {@link Boolean}, {@link None}, {@link List}, {@link Map}, and some of this
- * package. No other types, and no null.
+ * Python semantics for template values: {@link String}, {@link Long}, {@link Double}, {@link
+ * Boolean}, {@link None}, {@link List}, {@link Map}, and a few types of this package. Other types
+ * and null never occur.
  */
 final class Values {
     private Values() {}
 
-    /** Takes what JSON libraries make: maps, lists, texts, numbers, booleans and null. */
-    static Object of(@Nullable Object given) {
-        return switch (given) {
+    /** Converts what JSON libraries produce: maps, lists, strings, numbers, booleans and null. */
+    static Object fromJava(@Nullable Object source) {
+        return switch (source) {
             case null -> None.NONE;
             case Map<?, ?> map -> {
                 Map<Object, Object> copy = new LinkedHashMap<>();
-                map.forEach((key, value) -> copy.put(of(key), of(value)));
+                map.forEach((key, value) -> copy.put(fromJava(key), fromJava(value)));
                 yield copy;
             }
             case List<?> list -> {
                 List<Object> copy = new ArrayList<>(list.size());
-                list.forEach(item -> copy.add(of(item)));
+                list.forEach(item -> copy.add(fromJava(item)));
                 yield copy;
             }
             case Double number -> number;
             case Float number -> number.doubleValue();
             case BigInteger number -> number;
             case Number number -> number.longValue();
-            default -> given;
+            default -> source;
         };
     }
 
-    static boolean truth(Object value) {
+    static boolean isTruthy(Object value) {
         return switch (value) {
-            case Boolean truth -> truth;
+            case Boolean bool -> bool;
             case None _, Undefined _ -> false;
             case String text -> !text.isEmpty();
             case Markup markup -> !markup.text().isEmpty();
@@ -54,7 +54,7 @@ final class Values {
         return value instanceof String || value instanceof Markup;
     }
 
-    /** A text; anything else is the caller's mistake. */
+    /** Returns a string value; throws for any other type. */
     static String text(Object value) {
         return switch (value) {
             case String text -> text;
@@ -62,34 +62,35 @@ final class Values {
             case Undefined undefined -> throw undefined.failure();
             default ->
                     throw TemplateException.failed(
-                            "a text is expected, not %s %s", type(value), shortened(value));
+                            "a text is expected, not %s %s", typeName(value), abbreviate(value));
         };
     }
 
-    /** A whole number; truth counts as 0 and 1. */
-    static long whole(Object value) {
+    /** Returns an integer value; booleans count as 0 and 1. */
+    static long toLong(Object value) {
         return switch (value) {
             case Long number -> number;
-            case Boolean truth -> truth ? 1 : 0;
+            case Boolean bool -> bool ? 1 : 0;
             case Undefined undefined -> throw undefined.failure();
             default ->
                     throw TemplateException.failed(
-                            "a whole number is expected, not %s %s", type(value), shortened(value));
+                            "a whole number is expected, not %s %s",
+                            typeName(value), abbreviate(value));
         };
     }
 
-    static int index(Object value) {
-        return Math.clamp(whole(value), Integer.MIN_VALUE, Integer.MAX_VALUE);
+    static int toInt(Object value) {
+        return Math.clamp(toLong(value), Integer.MIN_VALUE, Integer.MAX_VALUE);
     }
 
-    static double number(Object value) {
+    static double toDouble(Object value) {
         return switch (value) {
-            case Boolean truth -> truth ? 1 : 0;
+            case Boolean bool -> bool ? 1 : 0;
             case Number number -> number.doubleValue();
             case Undefined undefined -> throw undefined.failure();
             default ->
                     throw TemplateException.failed(
-                            "a number is expected, not %s %s", type(value), shortened(value));
+                            "a number is expected, not %s %s", typeName(value), abbreviate(value));
         };
     }
 
@@ -97,7 +98,7 @@ final class Values {
         return value instanceof Number || value instanceof Boolean;
     }
 
-    /** What a loop over a value meets. */
+    /** Returns the items that a {@code for} loop over the value yields. */
     static List<Object> items(Object value) {
         return switch (value) {
             case List<?> list -> unchecked(list);
@@ -105,11 +106,12 @@ final class Values {
             case String text -> characters(text);
             case Markup markup -> characters(markup.text());
             case Undefined _ -> List.of();
-            default -> throw TemplateException.failed("%s cannot be iterated over", type(value));
+            default ->
+                    throw TemplateException.failed("%s cannot be iterated over", typeName(value));
         };
     }
 
-    @SuppressWarnings("unchecked") // lists are made here, of objects
+    @SuppressWarnings("unchecked") // all template lists hold Object
     private static List<Object> unchecked(List<?> list) {
         return (List<Object>) list;
     }
@@ -120,7 +122,7 @@ final class Values {
         return characters;
     }
 
-    /** {@code len(value)}; a text's in code points. */
+    /** {@code len(value)}; strings are measured in code points. */
     static int length(Object value) {
         return switch (value) {
             case String text -> text.codePointCount(0, text.length());
@@ -128,12 +130,12 @@ final class Values {
             case List<?> list -> list.size();
             case Map<?, ?> map -> map.size();
             case Undefined _ -> 0;
-            default -> throw TemplateException.failed("%s has no length", type(value));
+            default -> throw TemplateException.failed("%s has no length", typeName(value));
         };
     }
 
-    /** What Python calls the type of a value. */
-    static String type(Object value) {
+    /** Returns the value's Python type name. */
+    static String typeName(Object value) {
         return switch (value) {
             case String _ -> "str";
             case Markup _ -> "Markup";
@@ -151,8 +153,8 @@ final class Values {
         };
     }
 
-    private static String shortened(Object value) {
-        String shown = value == None.NONE ? "" : PythonText.shown(value);
-        return shown.length() <= 40 ? shown : shown.substring(0, 40) + "…";
+    private static String abbreviate(Object value) {
+        String repr = value == None.NONE ? "" : PythonText.repr(value);
+        return repr.length() <= 40 ? repr : repr.substring(0, 40) + "…";
     }
 }

@@ -1,70 +1,71 @@
 package coop.sahkar.worker.draft;
 
 /**
- * How often a guess came true in a generation, by what spoke for it: a number that grows with the
- * chance. Begins with what is so as a rule.
+ * Estimates one generation's draft token acceptance rate, bucketed by a confidence score. Starts
+ * from typical rates as priors.
  */
 final class AcceptanceRates {
-    /** What is so as a rule counts as much as so many guesses. */
-    private static final double RULE_WEIGHT = 4;
+    /** The prior counts as this many observations. */
+    private static final double PRIOR_WEIGHT = 4;
 
-    /** With every guess those before count a little less. */
-    private static final double MEMORY = 0.97;
+    /** Each observation scales the weight of earlier ones by this factor. */
+    private static final double DECAY = 0.97;
 
-    private final int[] from;
-    private final double[] asARule;
-    private final double[] seen;
-    private final double[] hits;
+    private final int[] bucketStarts;
+    private final double[] priors;
+    private final double[] totalCounts;
+    private final double[] acceptedCounts;
     private double mean;
 
-    private AcceptanceRates(int[] from, double[] asARule, double mean) {
-        this.from = from;
-        this.asARule = asARule;
-        this.seen = new double[from.length];
-        this.hits = new double[from.length];
+    private AcceptanceRates(int[] bucketStarts, double[] priors, double mean) {
+        this.bucketStarts = bucketStarts;
+        this.priors = priors;
+        this.totalCounts = new double[bucketStarts.length];
+        this.acceptedCounts = new double[bucketStarts.length];
         this.mean = mean;
     }
 
     /**
-     * Of guesses from earlier text, by how many tokens before were the same there: a few words may
-     * stand anywhere. The least such match is {@link PromptLookup#GRAM}.
+     * Creates rates for prompt lookup, where confidence is the length of the matching n-gram: short
+     * matches are often coincidental. The minimum length is {@link PromptLookup#NGRAM}.
      */
-    static AcceptanceRates ofEarlierText() {
+    static AcceptanceRates forPromptLookup() {
         return new AcceptanceRates(
                 new int[] {0, 4, 6, 9, 16}, new double[] {0.25, 0.4, 0.6, 0.75, 0.85}, 0.5);
     }
 
-    /** Of a draft model's guesses, by how sure it is, in percent. */
-    static AcceptanceRates ofModel() {
+    /** Creates rates for a draft model, where confidence is its token probability in percent. */
+    static AcceptanceRates forDraftModel() {
         return new AcceptanceRates(
                 new int[] {0, 30, 50, 70, 85, 95},
                 new double[] {0.2, 0.35, 0.5, 0.65, 0.8, 0.9},
                 0.7);
     }
 
-    void saw(int sign, boolean hit) {
-        int kind = kind(sign);
-        seen[kind] = seen[kind] * MEMORY + 1;
-        hits[kind] = hits[kind] * MEMORY + (hit ? 1 : 0);
-        mean = mean * MEMORY + (hit ? 1 - MEMORY : 0);
+    void record(int confidence, boolean accepted) {
+        int bucket = bucket(confidence);
+        totalCounts[bucket] = totalCounts[bucket] * DECAY + 1;
+        acceptedCounts[bucket] = acceptedCounts[bucket] * DECAY + (accepted ? 1 : 0);
+        mean = mean * DECAY + (accepted ? 1 - DECAY : 0);
     }
 
-    /** The chance of a guess for which that speaks, if all before it are right. */
-    double of(int sign) {
-        int kind = kind(sign);
-        return (hits[kind] + RULE_WEIGHT * asARule[kind]) / (seen[kind] + RULE_WEIGHT);
+    /** Returns the probability that a draft token is accepted, given that all earlier ones are. */
+    double probability(int confidence) {
+        int bucket = bucket(confidence);
+        return (acceptedCounts[bucket] + PRIOR_WEIGHT * priors[bucket])
+                / (totalCounts[bucket] + PRIOR_WEIGHT);
     }
 
-    /** The chance of a guess that is not made yet. */
+    /** Returns the acceptance probability of a token that has not been drafted yet. */
     double mean() {
         return mean;
     }
 
-    private int kind(int sign) {
-        int kind = from.length - 1;
-        while (sign < from[kind]) {
-            kind--;
+    private int bucket(int confidence) {
+        int bucket = bucketStarts.length - 1;
+        while (confidence < bucketStarts[bucket]) {
+            bucket--;
         }
-        return kind;
+        return bucket;
     }
 }

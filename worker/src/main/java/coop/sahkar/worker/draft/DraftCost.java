@@ -3,70 +3,83 @@ package coop.sahkar.worker.draft;
 import java.util.concurrent.TimeUnit;
 
 /**
- * What a trip round the ring takes with drafts, beside one without: little where it is the network
- * that takes long, up to as much again for each where a processor computes. Learnt from the trips.
+ * Estimates the cost of a round trip through the route with draft tokens, relative to one without.
+ * Draft tokens are almost free when the network dominates, and each costs up to a whole round trip
+ * when CPU compute dominates. Learned from observed round trips.
  */
 final class DraftCost {
-    /** A row more takes so much of the time that stages compute for one, until it was measured. */
-    private static final double ROW = 0.5;
+    /**
+     * Assumed cost of an extra row, as a fraction of the compute time for one row, until measured.
+     */
+    private static final double DEFAULT_ROW_COST = 0.5;
 
-    /** A trip counts so much beside those before. */
-    private static final double FRESH = 0.125;
+    /** Weight of a new sample in the moving averages. */
+    private static final double EWMA_WEIGHT = 0.125;
 
-    /** One that took longer than so many usual ones was held up by something else. */
-    private static final double SLOW = 4;
+    /** A round trip slower than this multiple of the average is treated as an outlier. */
+    private static final double OUTLIER_FACTOR = 4;
 
-    private long cameNanos;
-    private double plainNanos;
-    private double row = ROW;
+    private long lastTokenNanos;
+    private double baselineNanos;
+    private double rowCost = DEFAULT_ROW_COST;
 
     /**
-     * The first token of a trip has come.
+     * Records the arrival of a round trip's first token.
      *
-     * @param drafts sent with it
-     * @param computedMicros of it; 0 when not known
+     * @param drafts number of draft tokens sent
+     * @param computeMicros the stages' compute time; 0 if unknown
      */
-    void trip(int drafts, int computedMicros, long nowNanos) {
-        double nanos = nowNanos - cameNanos;
-        boolean known = cameNanos != 0 && nanos > 0;
-        cameNanos = nowNanos;
-        if (!known) {
+    void recordRoundTrip(int drafts, int computeMicros, long nowNanos) {
+        double nanos = nowNanos - lastTokenNanos;
+        boolean measurable = lastTokenNanos != 0 && nanos > 0;
+        lastTokenNanos = nowNanos;
+        if (!measurable) {
             return;
         }
         if (drafts == 0) {
-            boolean first = plainNanos == 0;
-            plainNanos = first ? nanos : mixed(plainNanos, Math.min(nanos, SLOW * plainNanos));
-            if (computedMicros > 0) {
-                double computed = TimeUnit.MICROSECONDS.toNanos(computedMicros) / plainNanos;
-                double usual = ROW * Math.min(1, computed);
-                row = first ? usual : row + (usual - row) * FRESH * FRESH;
+            boolean first = baselineNanos == 0;
+            baselineNanos =
+                    first
+                            ? nanos
+                            : ewma(baselineNanos, Math.min(nanos, OUTLIER_FACTOR * baselineNanos));
+            if (computeMicros > 0) {
+                double computeFraction =
+                        TimeUnit.MICROSECONDS.toNanos(computeMicros) / baselineNanos;
+                double prior = DEFAULT_ROW_COST * Math.min(1, computeFraction);
+                rowCost = first ? prior : rowCost + (prior - rowCost) * EWMA_WEIGHT * EWMA_WEIGHT;
             }
-        } else if (plainNanos > 0 && nanos < SLOW * plainNanos * (1 + drafts * ROW)) {
-            row = mixed(row, Math.max(0, nanos / plainNanos - 1) / drafts);
+        } else if (baselineNanos > 0
+                && nanos < OUTLIER_FACTOR * baselineNanos * (1 + drafts * DEFAULT_ROW_COST)) {
+            rowCost = ewma(rowCost, Math.max(0, nanos / baselineNanos - 1) / drafts);
         }
     }
 
-    /** A token has come from a trip that tells nothing. */
-    void pause(long nowNanos) {
-        cameNanos = nowNanos;
+    /** Restarts the timer without recording a sample. */
+    void resetTimer(long nowNanos) {
+        lastTokenNanos = nowNanos;
     }
 
-    /** Whether it has seen how long a trip without drafts takes. */
-    boolean known() {
-        return plainNanos > 0;
+    /** True once a round trip without draft tokens has been measured. */
+    boolean hasBaseline() {
+        return baselineNanos > 0;
     }
 
-    /** A time in trips without drafts; for ever where it is 0, which stands for not known. */
-    double trips(long nanos) {
-        return nanos > 0 && known() ? nanos / plainNanos : Double.POSITIVE_INFINITY;
+    /**
+     * Converts a duration to baseline round trips; infinite if it is 0 (unknown) or there is no
+     * baseline.
+     */
+    double toRoundTrips(long nanos) {
+        return nanos > 0 && hasBaseline() ? nanos / baselineNanos : Double.POSITIVE_INFINITY;
     }
 
-    /** How long a trip with so many drafts takes, in trips without. */
-    double of(int drafts) {
-        return 1 + drafts * row;
+    /**
+     * Returns the duration of a round trip with this many draft tokens, in baseline round trips.
+     */
+    double relativeCost(int drafts) {
+        return 1 + drafts * rowCost;
     }
 
-    private static double mixed(double before, double now) {
-        return before + (now - before) * FRESH;
+    private static double ewma(double average, double sample) {
+        return average + (sample - average) * EWMA_WEIGHT;
     }
 }

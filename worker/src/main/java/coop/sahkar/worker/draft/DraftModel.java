@@ -23,180 +23,193 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A small model, whole, that guesses what a large one will say whose head is on the same worker.
- * While a token is on its way round the ring it reads what was said and goes on from there by
- * itself. One platform thread loads it, owns it and closes it; it sleeps when no guess is of use.
+ * Runs a small, unsplit draft model for speculative decoding on the same worker as the target
+ * model's head. While a token travels through the route, it catches up on the committed tokens and
+ * drafts further ones. One platform thread loads, owns and closes the model, and sleeps when no
+ * draft tokens are requested.
  */
 public final class DraftModel implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(DraftModel.class);
 
-    /** Generations that it follows at once; where more run, stages have enough to do. */
+    /**
+     * Maximum concurrent generations; with more, the stages are busy enough without speculation.
+     */
     public static final int SEQUENCES = 4;
 
-    /** Rows that it computes at once: of a long text somebody else's turn comes in between. */
-    public static final int MOST_ROWS = 64;
+    /** Maximum rows per batch, so that a long prompt does not starve other generations. */
+    public static final int MAX_ROWS = 64;
 
-    /** A generation that says nothing for so long has gone. */
-    private static final long IDLE_NANOS = TimeUnit.MINUTES.toNanos(5);
+    /** A generation that commits nothing for this long is considered gone. */
+    private static final long IDLE_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(5);
 
-    private static final long LOOK_NANOS = TimeUnit.SECONDS.toNanos(1);
-    private static final long CLOSE_MILLIS = 10_000;
+    private static final long POLL_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long CLOSE_TIMEOUT_MILLIS = 10_000;
 
-    /** A guess counts so much beside those before in how long one takes. */
-    private static final double FRESH = 0.2;
+    /** Weight of a new sample in the moving average of the time per draft token. */
+    private static final double EWMA_WEIGHT = 0.2;
 
     private final Time time;
     private final String name;
     private final StageFactory factory;
-    private final int vocabulary;
+    private final int targetVocabularySize;
     private final CompletableFuture<Void> ready = new CompletableFuture<>();
-    private final CompletableFuture<Throwable> lost = new CompletableFuture<>();
+    private final CompletableFuture<Throwable> failure = new CompletableFuture<>();
     private final Thread thread;
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
-    private final List<Slot> seats = new ArrayList<>(SEQUENCES);
+    private final List<Slot> slots = new ArrayList<>(SEQUENCES);
     private boolean closing;
-    private double eachNanos;
-    private int turn;
+    private double nanosPerToken;
+    private int nextSlot;
 
-    /** One sequence of its KV and whose text that is. Guarded by the lock. */
+    /** One KV cache sequence and the session that uses it. Guarded by the lock. */
     private static final class Slot {
         final int sequence;
         @Nullable SessionId session;
-        @Nullable SlotSource follower;
-        DraftSequence line = new DraftSequence(new int[0]);
-        long untilNanos;
+        @Nullable SlotSource source;
+        DraftSequence draft = new DraftSequence(new int[0]);
+        long expiresAtNanos;
 
         Slot(int sequence) {
             this.sequence = sequence;
         }
     }
 
-    /** Rows to compute, none to forget what the seat's KV holds. */
+    /** A batch to compute; with no tokens, it clears the slot's KV cache. */
     @SuppressWarnings("ArrayRecordComponent")
-    private record Work(Slot seat, DraftSequence line, int from, int[] tokens, boolean guesses) {}
+    private record Work(
+            Slot slot, DraftSequence draft, int from, int[] tokens, boolean wantsLogits) {}
 
     /**
-     * Prepares it; {@link #launch} sets it to work.
+     * Creates the model; call {@link #launch} to load it.
      *
      * @param name for the thread and the log
-     * @param factory loads it, on its own thread
-     * @param vocabulary tokens of the large model
+     * @param factory loads the model, on the model's own thread
+     * @param targetVocabularySize vocabulary size of the target model
      * @param time expires idle sequences; compute time is measured on the system clock
      */
-    public DraftModel(String name, StageFactory factory, int vocabulary, Time time) {
+    public DraftModel(String name, StageFactory factory, int targetVocabularySize, Time time) {
         this.time = time;
         this.name = name;
         this.factory = factory;
-        this.vocabulary = vocabulary;
+        this.targetVocabularySize = targetVocabularySize;
         this.thread = Thread.ofPlatform().name("draft-" + name).daemon(true).unstarted(this::run);
         for (int i = 0; i < SEQUENCES; i++) {
-            seats.add(new Slot(i));
+            slots.add(new Slot(i));
         }
     }
 
-    /** Starts the thread. Once. */
+    /** Starts the thread. Call only once. */
     public void launch() {
         thread.start();
     }
 
-    /** Which model it is. */
+    /** Returns the model id. */
     public String name() {
         return name;
     }
 
-    /** Done when it is loaded; exceptionally if it cannot be. */
+    /** Completes when the model is loaded, or exceptionally if loading fails. */
     public CompletableFuture<Void> ready() {
         return ready.copy();
     }
 
-    /** Done, and with what, if it fails after it was loaded; it guesses nothing from then on. */
-    public CompletableFuture<Throwable> lost() {
-        return lost.copy();
+    /**
+     * Completes with the cause if the model fails after loading; it drafts nothing from then on.
+     */
+    public CompletableFuture<Throwable> failure() {
+        return failure.copy();
     }
 
     /**
-     * Has a generation guessed, if there is a seat for it.
+     * Starts drafting for a generation if a slot is free.
      *
-     * @param session whose text it is; what an earlier turn of it has left is gone on from
+     * @param session the generation's session; KV cached from its earlier turn is reused
      * @param text its tokens so far
-     * @param restMillis how long what it has read may be kept after the generation's end
-     * @param more called when a guess is there that somebody waits for; must not block
+     * @param retainMillis how long the KV may stay cached after the generation ends
+     * @param onDraftReady called when an awaited draft token is ready; must not block
      */
-    public void follow(
-            SessionId session, int[] text, long restMillis, Drafter drafter, Runnable more) {
+    public void attach(
+            SessionId session,
+            int[] text,
+            long retainMillis,
+            Drafter drafter,
+            Runnable onDraftReady) {
         lock.lock();
         try {
-            Optional<Slot> free = closing || !drafter.guesses() ? Optional.empty() : seat(session);
-            free.ifPresent(seat -> {
-                if (session.equals(seat.session)) {
-                    seat.line.begins(text);
+            Optional<Slot> free =
+                    closing || !drafter.candidates() ? Optional.empty() : findSlot(session);
+            free.ifPresent(slot -> {
+                if (session.equals(slot.session)) {
+                    slot.draft.reset(text);
                 } else {
-                    seat.line = new DraftSequence(text);
+                    slot.draft = new DraftSequence(text);
                 }
-                seat.session = session;
-                SlotSource follower =
-                        new SlotSource(seat, TimeUnit.MILLISECONDS.toNanos(restMillis), more);
-                seat.follower = follower;
-                drafter.uses(follower);
+                slot.session = session;
+                SlotSource source =
+                        new SlotSource(
+                                slot, TimeUnit.MILLISECONDS.toNanos(retainMillis), onDraftReady);
+                slot.source = source;
+                drafter.setDraftSource(source);
             });
         } finally {
             lock.unlock();
         }
     }
 
-    private Optional<Slot> seat(SessionId session) {
+    private Optional<Slot> findSlot(SessionId session) {
         long now = time.nanoTime();
-        return seats.stream()
-                .filter(seat -> session.equals(seat.session))
+        return slots.stream()
+                .filter(slot -> session.equals(slot.session))
                 .findFirst()
                 .or(() ->
-                        seats.stream()
-                                .filter(seat -> seat.follower == null || now - seat.untilNanos >= 0)
-                                .min(Comparator.comparingLong(seat -> seat.untilNanos - now)));
+                        slots.stream()
+                                .filter(slot ->
+                                        slot.source == null || now - slot.expiresAtNanos >= 0)
+                                .min(Comparator.comparingLong(slot -> slot.expiresAtNanos - now)));
     }
 
-    /** What a generation's drafter has of it. */
+    /** A generation's handle on its slot. */
     private final class SlotSource implements DraftSource {
-        private final Slot seat;
-        private final long restNanos;
-        private final Runnable more;
-        private boolean tell;
+        private final Slot slot;
+        private final long retainNanos;
+        private final Runnable onDraftReady;
+        private boolean notifyOnDraft;
 
-        SlotSource(Slot seat, long restNanos, Runnable more) {
-            this.seat = seat;
-            this.restNanos = restNanos;
-            this.more = more;
-            seat.untilNanos = time.nanoTime() + IDLE_NANOS;
+        SlotSource(Slot slot, long retainNanos, Runnable onDraftReady) {
+            this.slot = slot;
+            this.retainNanos = retainNanos;
+            this.onDraftReady = onDraftReady;
+            slot.expiresAtNanos = time.nanoTime() + IDLE_TIMEOUT_NANOS;
         }
 
-        private boolean seated() {
-            return seat.follower == this;
+        private boolean ownsSlot() {
+            return slot.source == this;
         }
 
         @Override
-        public DraftTokens behind(int[] tokens, int known) {
+        public DraftTokens draftsAfter(int[] tokens, int length) {
             lock.lock();
             try {
-                if (!seated()) {
+                if (!ownsSlot()) {
                     return DraftTokens.NONE;
                 }
-                seat.untilNanos = time.nanoTime() + IDLE_NANOS;
-                seat.line.says(tokens, known);
-                return seat.line.guesses();
+                slot.expiresAtNanos = time.nanoTime() + IDLE_TIMEOUT_NANOS;
+                slot.draft.commit(tokens, length);
+                return slot.draft.drafts();
             } finally {
                 lock.unlock();
             }
         }
 
         @Override
-        public void wants(int ahead, boolean toldOfNext) {
+        public void requestDrafts(int lookahead, boolean notifyOnNext) {
             lock.lock();
             try {
-                if (seated()) {
-                    tell = toldOfNext;
-                    seat.line.wants(ahead);
-                    if (seat.line.works()) {
+                if (ownsSlot()) {
+                    notifyOnDraft = notifyOnNext;
+                    slot.draft.setLookahead(lookahead);
+                    if (slot.draft.hasWork()) {
                         changed.signal();
                     }
                 }
@@ -206,11 +219,11 @@ public final class DraftModel implements AutoCloseable {
         }
 
         @Override
-        public long nanosEach() {
+        public long nanosPerDraft() {
             lock.lock();
             try {
-                boolean reads = seat.line.end() - seat.line.held() > MOST_ROWS;
-                return seated() && !reads ? (long) eachNanos : 0;
+                boolean prefilling = slot.draft.end() - slot.draft.cached() > MAX_ROWS;
+                return ownsSlot() && !prefilling ? (long) nanosPerToken : 0;
             } finally {
                 lock.unlock();
             }
@@ -220,10 +233,10 @@ public final class DraftModel implements AutoCloseable {
         public void close() {
             lock.lock();
             try {
-                if (seated()) {
-                    seat.follower = null;
-                    seat.line.wants(0);
-                    seat.untilNanos = time.nanoTime() + restNanos;
+                if (ownsSlot()) {
+                    slot.source = null;
+                    slot.draft.setLookahead(0);
+                    slot.expiresAtNanos = time.nanoTime() + retainNanos;
                     changed.signal();
                 }
             } finally {
@@ -243,10 +256,10 @@ public final class DraftModel implements AutoCloseable {
                                     + " keeps a running state and cannot take a wrong guess back;"
                                     + " take a draft model with attention in every block");
                 }
-                int most = Math.min(MOST_ROWS, stage.shape().maxRows());
-                BatchInput rows = new BatchInput(arena, most, stage.shape().width());
+                int maxRows = Math.min(MAX_ROWS, stage.shape().maxRows());
+                BatchInput rows = new BatchInput(arena, maxRows, stage.shape().width());
                 ready.complete(null);
-                for (Work next = next(most); next != null; next = next(most)) {
+                for (Work next = awaitWork(maxRows); next != null; next = awaitWork(maxRows)) {
                     compute(stage, rows, next);
                 }
             }
@@ -254,41 +267,41 @@ public final class DraftModel implements AutoCloseable {
             ready.completeExceptionally(e);
         } catch (InterruptedException e) {
             LOG.info("{}: interrupted, ends", name);
-        } catch (Throwable e) { // one place for every fault of ours, whatever it is
+        } catch (Throwable e) { // single handler for all internal errors
             LOG.error("{}: the draft model failed; answers go on without it", name, e);
             if (!ready.completeExceptionally(e)) {
-                lost.complete(e);
+                failure.complete(e);
             }
         } finally {
-            leaveAll();
+            detachAll();
         }
     }
 
-    /** Nobody is to wait for a guess that will not come. */
-    private void leaveAll() {
+    /** Detaches all generations so that none waits for a draft token that will never come. */
+    private void detachAll() {
         lock.lock();
         try {
             closing = true;
-            seats.forEach(seat -> seat.follower = null);
+            slots.forEach(slot -> slot.source = null);
         } finally {
             lock.unlock();
         }
     }
 
-    /** Waits for something to compute, or to forget; null at the end. */
-    private @Nullable Work next(int most) throws InterruptedException {
+    /** Blocks until there is a batch to compute or a slot to clear; null on shutdown. */
+    private @Nullable Work awaitWork(int maxRows) throws InterruptedException {
         lock.lock();
         try {
             while (!closing) {
-                for (int i = 0; i < seats.size(); i++) {
-                    Slot seat = seats.get((turn + i) % seats.size());
-                    Work work = work(seat, most);
+                for (int i = 0; i < slots.size(); i++) {
+                    Slot slot = slots.get((nextSlot + i) % slots.size());
+                    Work work = workFor(slot, maxRows);
                     if (work != null) {
-                        turn = seat.sequence + 1;
+                        nextSlot = slot.sequence + 1;
                         return work;
                     }
                 }
-                var _ = changed.awaitNanos(LOOK_NANOS);
+                var _ = changed.awaitNanos(POLL_NANOS);
             }
             return null;
         } finally {
@@ -296,23 +309,23 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
-    private @Nullable Work work(Slot seat, int most) {
-        if (seat.session != null && time.nanoTime() - seat.untilNanos >= 0) {
-            seat.follower = null;
-            seat.session = null;
-            seat.line = new DraftSequence(new int[0]);
-            return new Work(seat, seat.line, 0, new int[0], false);
+    private @Nullable Work workFor(Slot slot, int maxRows) {
+        if (slot.session != null && time.nanoTime() - slot.expiresAtNanos >= 0) {
+            slot.source = null;
+            slot.session = null;
+            slot.draft = new DraftSequence(new int[0]);
+            return new Work(slot, slot.draft, 0, new int[0], false);
         }
-        if (seat.follower == null || !seat.line.works()) {
+        if (slot.source == null || !slot.draft.hasWork()) {
             return null;
         }
-        int[] tokens = seat.line.take(most);
-        int from = seat.line.held();
-        return new Work(seat, seat.line, from, tokens, from + tokens.length == seat.line.end());
+        int[] tokens = slot.draft.nextBatch(maxRows);
+        int from = slot.draft.cached();
+        return new Work(slot, slot.draft, from, tokens, from + tokens.length == slot.draft.end());
     }
 
     private void compute(Stage stage, BatchInput rows, Work work) {
-        int sequence = work.seat.sequence;
+        int sequence = work.slot.sequence;
         stage.truncate(sequence, work.from);
         int count = work.tokens.length;
         if (count == 0) {
@@ -320,85 +333,92 @@ public final class DraftModel implements AutoCloseable {
         }
         rows.clear();
         for (int i = 0; i < count; i++) {
-            rows.add(work.tokens[i], work.from + i, sequence, work.guesses && i == count - 1);
+            rows.add(work.tokens[i], work.from + i, sequence, work.wantsLogits && i == count - 1);
         }
-        long began = Time.system().nanoTime();
+        long startNanos = Time.system().nanoTime();
         try {
             stage.compute(rows);
         } catch (StageException e) {
             LOG.debug("{}: {}", name, e.getMessage());
             stage.truncate(sequence, 0);
-            noRoom(work.seat);
+            onKvCacheFull(work.slot);
             return;
         }
         TokenLogprob next =
-                work.guesses
-                        ? TokenLogprob.of(stage.logits(count - 1), stage.shape().vocabulary(), 0, 1)
+                work.wantsLogits
+                        ? TokenLogprob.of(
+                                        stage.logits(count - 1),
+                                        stage.shape().vocabularySize(),
+                                        0,
+                                        1)
                                 .getLast()
                         : null;
-        computed(work, next, Time.system().nanoTime() - began);
+        onComputed(work, next, Time.system().nanoTime() - startNanos);
     }
 
-    private void computed(Work work, @Nullable TokenLogprob next, long nanos) {
-        Runnable told = null;
+    private void onComputed(Work work, @Nullable TokenLogprob next, long nanos) {
+        Runnable callback = null;
         lock.lock();
         try {
-            work.line.computed(work.tokens.length);
+            work.draft.onComputed(work.tokens.length);
             if (next != null) {
-                if (next.token() < vocabulary) {
-                    int sure = (int) (100 * Math.exp(next.logProbability()));
-                    work.line.guessed(next.token(), sure);
+                if (next.token() < targetVocabularySize) {
+                    int confidence = (int) (100 * Math.exp(next.logprob()));
+                    work.draft.appendDraft(next.token(), confidence);
                 } else {
-                    work.line.wants(0); // until the text goes on
+                    work.draft.setLookahead(0); // until the next token is committed
                 }
-                eachNanos = eachNanos == 0 ? nanos : eachNanos + (nanos - eachNanos) * FRESH;
-                told = waiting(work.seat);
+                nanosPerToken =
+                        nanosPerToken == 0
+                                ? nanos
+                                : nanosPerToken + (nanos - nanosPerToken) * EWMA_WEIGHT;
+                callback = takeCallback(work.slot);
             }
         } finally {
             lock.unlock();
         }
-        if (told != null) {
-            told.run();
+        if (callback != null) {
+            callback.run();
         }
     }
 
     /**
-     * The KV has no room for that text. What generations that are over have left there goes; if
-     * there is no such thing, this one goes on without guesses.
+     * Handles a full KV cache by evicting finished generations; if there are none, this generation
+     * continues without draft tokens.
      */
-    private void noRoom(Slot seat) {
-        Runnable told;
+    private void onKvCacheFull(Slot slot) {
+        Runnable callback;
         lock.lock();
         try {
-            told = waiting(seat);
-            seat.line.forget();
-            List<Slot> resting =
-                    seats.stream()
-                            .filter(other -> other.session != null && other.follower == null)
+            callback = takeCallback(slot);
+            slot.draft.clearCache();
+            List<Slot> idle =
+                    slots.stream()
+                            .filter(other -> other.session != null && other.source == null)
                             .toList();
-            resting.forEach(other -> other.untilNanos = time.nanoTime());
-            if (resting.isEmpty()) {
-                seat.follower = null;
-                seat.untilNanos = time.nanoTime();
+            idle.forEach(other -> other.expiresAtNanos = time.nanoTime());
+            if (idle.isEmpty()) {
+                slot.source = null;
+                slot.expiresAtNanos = time.nanoTime();
             }
         } finally {
             lock.unlock();
         }
-        if (told != null) {
-            told.run();
+        if (callback != null) {
+            callback.run();
         }
     }
 
-    private static @Nullable Runnable waiting(Slot seat) {
-        SlotSource follower = seat.follower;
-        if (follower == null || !follower.tell) {
+    private static @Nullable Runnable takeCallback(Slot slot) {
+        SlotSource source = slot.source;
+        if (source == null || !source.notifyOnDraft) {
             return null;
         }
-        follower.tell = false;
-        return follower.more;
+        source.notifyOnDraft = false;
+        return source.onDraftReady;
     }
 
-    /** Ends it and waits for that, but not for ever. */
+    /** Stops the thread and waits for it, up to a timeout. */
     @Override
     public void close() {
         lock.lock();
@@ -411,7 +431,7 @@ public final class DraftModel implements AutoCloseable {
         if (thread == Thread.currentThread() || thread.getState() == Thread.State.NEW) {
             return;
         }
-        long closeMillis = time.stretch(CLOSE_MILLIS);
+        long closeMillis = time.stretch(CLOSE_TIMEOUT_MILLIS);
         try {
             if (!thread.join(Duration.ofMillis(closeMillis))) {
                 LOG.warn("{}: the draft model still computes after {} ms", name, closeMillis);

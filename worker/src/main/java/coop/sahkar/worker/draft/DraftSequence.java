@@ -3,136 +3,148 @@ package coop.sahkar.worker.draft;
 import java.util.Arrays;
 
 /**
- * One generation's text as a draft model has it: what was said, behind it what is guessed, and how
- * much of that its KV holds. What turns out wrong is forgotten from there on. Pure.
+ * One generation's tokens as the draft model sees them: the committed tokens, the draft tokens
+ * after them, and how many of them are in its KV cache. A rejected draft token discards everything
+ * from its position on. No I/O or threads.
  */
 final class DraftSequence {
     private static final int UNCHANGED = Integer.MAX_VALUE;
 
     private int[] tokens;
 
-    /** How sure the model was of each guess, in percent, by position. */
-    private int[] signs;
+    /** The model's confidence in each draft token, in percent, by position. */
+    private int[] confidences;
 
-    private int said;
+    private int committed;
     private int end;
-    private int held;
+    private int cached;
 
-    /** Where the rows under way begin. */
-    private int taken;
+    /** First position of the batch in progress. */
+    private int batchStart;
 
-    /** The first position that has changed since they were taken. */
-    private int changed = UNCHANGED;
+    /** First position that has changed since that batch was taken. */
+    private int firstChanged = UNCHANGED;
 
-    private int ahead;
+    private int lookahead;
 
     /**
-     * @param text what was said so far
+     * Creates a sequence.
+     *
+     * @param text the tokens committed so far
      */
     DraftSequence(int[] text) {
         tokens = text.clone();
-        signs = new int[text.length];
-        said = text.length;
-        end = said;
+        confidences = new int[text.length];
+        committed = text.length;
+        end = committed;
     }
 
-    /** The text stands so now. Guesses that came true become part of it, and the rest stays. */
-    void says(int[] text, int known) {
-        int same = said;
-        while (same < Math.min(known, end) && text[same] == tokens[same]) {
-            same++;
+    /**
+     * Updates the committed tokens. Accepted draft tokens become committed; later drafts stay if
+     * none was rejected.
+     */
+    void commit(int[] text, int length) {
+        int commonPrefix = committed;
+        while (commonPrefix < Math.min(length, end) && text[commonPrefix] == tokens[commonPrefix]) {
+            commonPrefix++;
         }
-        if (same < known) {
-            cut(same);
-            room(known);
-            System.arraycopy(text, same, tokens, same, known - same);
-            end = known;
+        if (commonPrefix < length) {
+            truncate(commonPrefix);
+            ensureCapacity(length);
+            System.arraycopy(text, commonPrefix, tokens, commonPrefix, length - commonPrefix);
+            end = length;
         }
-        said = known;
+        committed = length;
     }
 
-    /** Another text begins, of the same session: what both have in common stays in the KV. */
-    void begins(int[] text) {
-        int same = Arrays.mismatch(tokens, 0, end, text, 0, text.length);
-        cut(same < 0 ? end : same);
-        room(text.length);
+    /** Starts a new text in the same session; the common prefix stays in the KV cache. */
+    void reset(int[] text) {
+        int commonPrefix = Arrays.mismatch(tokens, 0, end, text, 0, text.length);
+        truncate(commonPrefix < 0 ? end : commonPrefix);
+        ensureCapacity(text.length);
         System.arraycopy(text, 0, tokens, 0, text.length);
-        said = text.length;
-        end = said;
+        committed = text.length;
+        end = committed;
     }
 
-    private void cut(int from) {
+    private void truncate(int from) {
         end = Math.min(end, from);
-        held = Math.min(held, from);
-        changed = Math.min(changed, from);
+        cached = Math.min(cached, from);
+        firstChanged = Math.min(firstChanged, from);
     }
 
-    private void room(int needed) {
+    private void ensureCapacity(int needed) {
         if (needed > tokens.length) {
             int grown = Math.max(needed, tokens.length + tokens.length / 2 + 16);
             tokens = Arrays.copyOf(tokens, grown);
-            signs = Arrays.copyOf(signs, grown);
+            confidences = Arrays.copyOf(confidences, grown);
         }
     }
 
-    /** So many guesses are of use. */
-    void wants(int guesses) {
-        ahead = guesses;
+    /** Sets how many draft tokens to produce ahead of the committed ones. */
+    void setLookahead(int count) {
+        lookahead = count;
     }
 
-    /** Whether there is something to compute: a guess that is of use, and what it takes. */
-    boolean works() {
-        return end - said < ahead;
+    /** True if fewer draft tokens exist than were requested. */
+    boolean hasWork() {
+        return end - committed < lookahead;
     }
 
-    /** What is guessed behind the text. */
-    DraftTokens guesses() {
-        return end == said
+    /** Returns the draft tokens after the committed ones. */
+    DraftTokens drafts() {
+        return end == committed
                 ? DraftTokens.NONE
                 : new DraftTokens(
-                        Arrays.copyOfRange(tokens, said, end),
-                        Arrays.copyOfRange(signs, said, end));
+                        Arrays.copyOfRange(tokens, committed, end),
+                        Arrays.copyOfRange(confidences, committed, end));
     }
 
-    /** Positions that the KV holds; what it has beyond is to be forgotten before it computes. */
-    int held() {
-        return held;
+    /**
+     * Returns the number of valid positions in the KV cache; truncate the cache to it before
+     * computing.
+     */
+    int cached() {
+        return cached;
     }
 
-    /** Positions there are, guesses included. */
+    /** Returns the number of positions, including draft tokens. */
     int end() {
         return end;
     }
 
-    /** The tokens that are computed next, from {@link #held} on; the last one, too, once more. */
-    int[] take(int most) {
-        held = Math.min(held, end - 1); // its logits are needed
-        taken = held;
-        changed = UNCHANGED;
-        return Arrays.copyOfRange(tokens, taken, Math.min(end, taken + most));
+    /**
+     * Returns the next tokens to compute, from {@link #cached} on. The last token is recomputed if
+     * cached.
+     */
+    int[] nextBatch(int maxRows) {
+        cached = Math.min(cached, end - 1); // its logits are needed
+        batchStart = cached;
+        firstChanged = UNCHANGED;
+        return Arrays.copyOfRange(tokens, batchStart, Math.min(end, batchStart + maxRows));
     }
 
-    /** Those that were taken are computed, up to where the text has changed meanwhile. */
-    void computed(int count) {
-        held = Math.min(taken + count, changed);
+    /** Marks the batch as cached, up to the first position that changed in the meantime. */
+    void onComputed(int count) {
+        cached = Math.min(batchStart + count, firstChanged);
     }
 
     /**
-     * Takes in the token that follows, if all before it is computed and it is of use.
+     * Appends a draft token if all earlier positions are cached and more drafts are requested.
      *
-     * @param sure of it, in percent
+     * @param confidence the model's confidence, in percent
      */
-    void guessed(int token, int sure) {
-        if (held == end && works()) {
-            room(end + 1);
+    void appendDraft(int token, int confidence) {
+        if (cached == end && hasWork()) {
+            ensureCapacity(end + 1);
             tokens[end] = token;
-            signs[end] = sure;
+            confidences[end] = confidence;
             end++;
         }
     }
 
-    /** The KV holds nothing of it. */
-    void forget() {
-        held = 0;
+    /** Records that the KV cache holds none of this sequence. */
+    void clearCache() {
+        cached = 0;
     }
 }

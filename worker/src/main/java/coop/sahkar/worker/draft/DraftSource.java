@@ -1,23 +1,22 @@
 package coop.sahkar.worker.draft;
 
 /**
- * What a draft model guesses for one generation. Its methods are called by the engine's thread and
- * wait for nothing.
+ * Supplies a draft model's tokens for one generation. Called on the engine's thread; never blocks.
  */
 public interface DraftSource extends AutoCloseable {
-    /** There is no draft model. */
+    /** The source used when there is no draft model. */
     DraftSource NONE =
             new DraftSource() {
                 @Override
-                public DraftTokens behind(int[] tokens, int known) {
+                public DraftTokens draftsAfter(int[] tokens, int length) {
                     return DraftTokens.NONE;
                 }
 
                 @Override
-                public void wants(int ahead, boolean tell) {}
+                public void requestDrafts(int lookahead, boolean notifyOnNext) {}
 
                 @Override
-                public long nanosEach() {
+                public long nanosPerDraft() {
                     return 0;
                 }
 
@@ -26,25 +25,25 @@ public interface DraftSource extends AutoCloseable {
             };
 
     /**
-     * Tells how the text stands, and what is guessed behind it so far; what speaks for a guess is
-     * how sure the model is of it, in percent.
+     * Updates the committed tokens and returns the draft tokens available after them. Each draft's
+     * confidence is the model's probability in percent.
      *
-     * @param tokens not kept; what was told before only grows
-     * @param known how many there are
+     * @param tokens not retained; must extend the tokens of the previous call
+     * @param length number of valid tokens
      */
-    DraftTokens behind(int[] tokens, int known);
+    DraftTokens draftsAfter(int[] tokens, int length);
 
     /**
-     * Says how many guesses are of use behind that text.
+     * Sets how many draft tokens to produce after the committed ones.
      *
-     * @param tell whether somebody waits for them and is to be told of the next
+     * @param notifyOnNext whether to notify the waiting generation when the next one is ready
      */
-    void wants(int ahead, boolean tell);
+    void requestDrafts(int lookahead, boolean notifyOnNext);
 
-    /** How long one guess takes; 0 when there are none to be had soon. */
-    long nanosEach();
+    /** Returns the time per draft token; 0 if none will be available soon. */
+    long nanosPerDraft();
 
-    /** The generation is over. */
+    /** Releases the source when the generation ends. */
     @Override
     void close();
 }

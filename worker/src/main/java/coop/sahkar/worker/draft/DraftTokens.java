@@ -4,33 +4,34 @@ import java.util.Arrays;
 import java.util.function.IntPredicate;
 
 /**
- * What may come next, in order.
+ * Candidate draft tokens, in order.
  *
- * @param tokens not to be changed
- * @param signs what speaks for each, as {@link AcceptanceRates} counts it; not to be changed
+ * @param tokens must not be modified
+ * @param confidences each token's confidence score, as used by {@link AcceptanceRates}; must not be
+ *     modified
  */
-@SuppressWarnings("ArrayRecordComponent") // made here, never compared
-public record DraftTokens(int[] tokens, int[] signs) {
-    /** There are none. */
+@SuppressWarnings("ArrayRecordComponent") // built internally, never compared
+public record DraftTokens(int[] tokens, int[] confidences) {
+    /** No draft tokens. */
     public static final DraftTokens NONE = new DraftTokens(new int[0], new int[0]);
 
     int count() {
         return tokens.length;
     }
 
-    /** Those before the first that {@code last} says nothing can follow. */
-    DraftTokens until(IntPredicate last) {
+    /** Returns the drafts before the first token that ends the generation. */
+    DraftTokens until(IntPredicate isEndToken) {
         int end = 0;
-        while (end < tokens.length && !last.test(tokens[end])) {
+        while (end < tokens.length && !isEndToken.test(tokens[end])) {
             end++;
         }
         return end == tokens.length
                 ? this
-                : new DraftTokens(Arrays.copyOf(tokens, end), Arrays.copyOf(signs, end));
+                : new DraftTokens(Arrays.copyOf(tokens, end), Arrays.copyOf(confidences, end));
     }
 
-    /** The first of the tokens. */
-    int[] first(int many) {
-        return Arrays.copyOf(tokens, many);
+    /** Returns the first {@code count} tokens. */
+    int[] first(int count) {
+        return Arrays.copyOf(tokens, count);
     }
 }

@@ -5,235 +5,246 @@ import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides which guesses go into the ring behind a generation's last token, so that a trip can bring
- * several. They come from what stands in its text already and, where there is one, from a draft
- * model.
+ * Chooses the draft tokens to send after a generation's last token, so that one round trip can
+ * yield several tokens. Drafts come from prompt lookup (repeated n-grams) and from a draft model,
+ * if there is one.
  *
- * <p>A draft that is wrong costs the time of its row in every stage. So as many are sent as promise
- * the most tokens for the time, by how often guesses came true ({@link AcceptanceRates}) and what a
- * row more takes ({@link DraftCost}): none in a text that nobody can guess, many where the network
- * takes most of a trip. There it also pays to wait a moment for guesses that a draft model is about
- * to make. Guesses that are not sent are judged too, so it begins when they turn out well.
+ * <p>A rejected draft token costs one row of compute in every stage. The drafter therefore sends
+ * the number that maximizes expected tokens per unit of time, given the acceptance rate ({@link
+ * AcceptanceRates}) and the cost of an extra row ({@link DraftCost}): none for unpredictable text,
+ * many when the network dominates the round trip. In that case it also pays to wait briefly for
+ * tokens that the draft model is about to produce. Unsent candidates are scored too, so speculation
+ * starts once they prove accurate.
  *
- * <p>Nothing here changes what a generation says. Owned by the engine's thread once a generation
- * has begun.
+ * <p>Drafting never changes a generation's output. Confined to the engine's thread once the
+ * generation has started.
  */
 public final class Drafter {
-    /** Drafts are sent if they promise so many times what a trip without them brings. */
-    private static final double WORTH = 1.05;
+    /** Draft tokens are sent only if the expected speedup exceeds this. */
+    private static final double MIN_SPEEDUP = 1.05;
 
-    /**
-     * Where a draft model's guesses are of no use, one in so many tokens is guessed all the same.
-     */
-    private static final int LOOK_AGAIN = 16;
+    /** While the draft model does not pay off, it is still probed once per this many tokens. */
+    private static final int PROBE_INTERVAL = 16;
 
-    /** How many it makes then, and at first. */
-    private static final int LOOK = 2;
+    /** Number of draft tokens requested per probe, and at the start. */
+    private static final int PROBE_DRAFTS = 2;
 
-    /** Guesses that take so many times as long as usual are not waited for any longer. */
-    private static final int PATIENCE = 3;
+    /** Stop waiting for draft tokens after this multiple of their usual time. */
+    private static final int WAIT_TIMEOUT_FACTOR = 3;
 
-    private static final int[] NOTHING = {};
+    private static final int[] NO_TOKENS = {};
 
-    private static final int NOWHERE = -1;
+    private static final int NO_POSITION = -1;
 
-    private final PromptLookup earlier;
-    private final AcceptanceRates ofEarlier = AcceptanceRates.ofEarlierText();
-    private final AcceptanceRates ofModel = AcceptanceRates.ofModel();
+    private final PromptLookup lookup;
+    private final AcceptanceRates lookupRates = AcceptanceRates.forPromptLookup();
+    private final AcceptanceRates modelRates = AcceptanceRates.forDraftModel();
     private final DraftCost cost = new DraftCost();
-    private final boolean off;
+    private final boolean disabled;
     private DraftSource model = DraftSource.NONE;
-    private long waitsUntil;
-    private boolean waits;
+    private long waitDeadlineNanos;
+    private boolean waiting;
 
-    private DraftTokens guesses = DraftTokens.NONE;
-    private AcceptanceRates odds = ofEarlier;
-    private int guessedAt = NOWHERE;
+    private DraftTokens candidates = DraftTokens.NONE;
+    private AcceptanceRates activeRates = lookupRates;
+    private int draftStart = NO_POSITION;
     private int sent;
-    private int drafts;
-    private int right;
+    private int sentTotal;
+    private int acceptedTotal;
 
-    /** Guesses from the text alone. */
+    /** Creates a drafter that uses only prompt lookup. */
     public Drafter() {
-        this(NOTHING, NOTHING, false);
+        this(NO_TOKENS, NO_TOKENS, false);
     }
 
     /**
-     * Guesses from what the caller predicts, too.
+     * Creates a drafter that also uses the caller's predicted output.
      *
-     * @param prompt the prediction follows it
+     * @param prompt the tokens that precede the prediction
      * @param prediction may be empty
-     * @param off whether it is to guess nothing
+     * @param disabled true to disable drafting
      */
-    public Drafter(int[] prompt, int[] prediction, boolean off) {
-        this.off = off;
-        this.earlier = new PromptLookup(prompt, prediction);
+    public Drafter(int[] prompt, int[] prediction, boolean disabled) {
+        this.disabled = disabled;
+        this.lookup = new PromptLookup(prompt, prediction);
     }
 
-    /** Whether it guesses at all. */
-    public boolean guesses() {
-        return !off;
+    /** False if drafting is disabled for this generation. */
+    public boolean candidates() {
+        return !disabled;
     }
 
-    /** Has a draft model's guesses, too; closes it in the end. */
-    public void uses(DraftSource draftModel) {
+    /** Adds a draft model as a source; it is closed together with this drafter. */
+    public void setDraftSource(DraftSource draftModel) {
         model.close();
         model = draftModel;
-        model.wants(LOOK, false);
+        model.requestDrafts(PROBE_DRAFTS, false);
     }
 
-    /** What a draft model guesses for it. */
     DraftSource model() {
         return model;
     }
 
     /**
-     * What is to be sent behind the last token; null if it is worth waiting for a draft model,
-     * which says when to ask again.
+     * Returns the draft tokens to send after the last token; null if it pays to wait for the draft
+     * model, which signals when to call again.
      *
-     * @param tokens the prompt and what was committed; not kept
-     * @param known how many there are
-     * @param most how many drafts there is room for
-     * @param last whether nothing follows a token: it is no draft, nor is what stood behind it
+     * @param tokens the prompt and the committed tokens; not retained
+     * @param length number of valid tokens
+     * @param maxDrafts maximum number of draft tokens that fit
+     * @param isEndToken matches tokens that end the generation; drafts are cut off before the first
+     *     match
      */
-    public int @Nullable [] next(
-            int[] tokens, int known, int most, IntPredicate last, long nowNanos) {
-        if (off || most <= 0) {
-            model.wants(0, false);
-            return send(Choice.NONE, ofEarlier, known, nowNanos);
+    public int @Nullable [] nextDrafts(
+            int[] tokens, int length, int maxDrafts, IntPredicate isEndToken, long nowNanos) {
+        if (disabled || maxDrafts <= 0) {
+            model.requestDrafts(0, false);
+            return send(Choice.NONE, lookupRates, length, nowNanos);
         }
-        DraftTokens repeated = earlier.behind(tokens, known).until(last);
-        Choice fromText = choose(repeated, ofEarlier, most, Double.POSITIVE_INFINITY);
-        DraftTokens made = model.behind(tokens, known);
-        DraftTokens fit = made.until(last);
-        boolean more = fit.count() == made.count() && !(waits && nowNanos >= waitsUntil);
-        double each = more ? cost.trips(model.nanosEach()) : Double.POSITIVE_INFINITY;
+        DraftTokens lookupDrafts = lookup.draftsAfter(tokens, length).until(isEndToken);
+        Choice fromLookup = choose(lookupDrafts, lookupRates, maxDrafts, Double.POSITIVE_INFINITY);
+        DraftTokens modelDrafts = model.draftsAfter(tokens, length);
+        DraftTokens usable = modelDrafts.until(isEndToken);
+        boolean canWait =
+                usable.count() == modelDrafts.count()
+                        && !(waiting && nowNanos >= waitDeadlineNanos);
+        double costPerDraft =
+                canWait ? cost.toRoundTrips(model.nanosPerDraft()) : Double.POSITIVE_INFINITY;
         Choice fromModel =
-                cost.known() ? choose(fit, ofModel, most, each) : new Choice(fit, 0, WORTH);
+                cost.hasBaseline()
+                        ? choose(usable, modelRates, maxDrafts, costPerDraft)
+                        : new Choice(usable, 0, MIN_SPEEDUP);
         boolean neither =
-                fromModel.count == 0 && fromText.count == 0; // then it judges what there is
-        boolean modelled = neither ? fit.count() > 0 : fromModel.pace > fromText.pace;
-        int missing = modelled ? fromModel.count - fit.count() : 0;
-        model.wants(ahead(fromModel.count, known), missing > 0);
+                fromModel.count == 0 && fromLookup.count == 0; // unsent candidates are still scored
+        boolean useModel = neither ? usable.count() > 0 : fromModel.speedup > fromLookup.speedup;
+        int missing = useModel ? fromModel.count - usable.count() : 0;
+        model.requestDrafts(lookahead(fromModel.count, length), missing > 0);
         if (missing > 0) {
-            if (!waits) {
-                waits = true;
-                waitsUntil = nowNanos + (long) PATIENCE * missing * model.nanosEach();
+            if (!waiting) {
+                waiting = true;
+                waitDeadlineNanos =
+                        nowNanos + (long) WAIT_TIMEOUT_FACTOR * missing * model.nanosPerDraft();
             }
             return null;
         }
-        return modelled
-                ? send(fromModel, ofModel, known, nowNanos)
-                : send(fromText, ofEarlier, known, nowNanos);
+        return useModel
+                ? send(fromModel, modelRates, length, nowNanos)
+                : send(fromLookup, lookupRates, length, nowNanos);
     }
 
-    /** While those that are sent are on their way, the draft model goes on behind them. */
-    private int ahead(int count, int known) {
+    /** Returns how far the draft model should run ahead while the sent tokens are in flight. */
+    private int lookahead(int count, int length) {
         if (count > 0) {
             return Math.min(Limits.MAX_DRAFTS, 2 * (count + 1));
         }
-        return !cost.known() || known % LOOK_AGAIN == 0 ? LOOK : 0;
+        return !cost.hasBaseline() || length % PROBE_INTERVAL == 0 ? PROBE_DRAFTS : 0;
     }
 
-    private int[] send(Choice choice, AcceptanceRates ofThese, int known, long nowNanos) {
-        if (waits) {
-            waits = false;
-            cost.pause(nowNanos); // the trip begins now
+    private int[] send(Choice choice, AcceptanceRates rates, int length, long nowNanos) {
+        if (waiting) {
+            waiting = false;
+            cost.resetTimer(nowNanos); // the round trip starts now
         }
-        guessedAt = known;
-        guesses = choice.guesses;
-        odds = ofThese;
+        draftStart = length;
+        candidates = choice.candidates;
+        activeRates = rates;
         sent = choice.count;
-        drafts += sent;
-        return guesses.first(sent);
+        sentTotal += sent;
+        return candidates.first(sent);
     }
 
-    /** Nothing was sent behind the last tokens, or what was sent is not to be relied on. */
-    public void forget() {
-        guessedAt = NOWHERE;
-        guesses = DraftTokens.NONE;
+    /**
+     * Clears the candidates: no drafts followed the last tokens, or those sent are no longer valid.
+     */
+    public void discardDrafts() {
+        draftStart = NO_POSITION;
+        candidates = DraftTokens.NONE;
         sent = 0;
     }
 
     /**
-     * A token was committed.
+     * Records a committed token.
      *
-     * @param computedMicros how long stages computed for it; 0 when not known
-     * @return whether its row is in the ring already, since it was drafted
+     * @param computeMicros the stages' compute time for it; 0 if unknown
+     * @return true if it was an accepted draft token, so its row has already been sent
      */
-    public boolean came(int position, int token, int computedMicros, long nowNanos) {
-        if (guessedAt == NOWHERE) {
-            cost.pause(nowNanos);
+    public boolean onToken(int position, int token, int computeMicros, long nowNanos) {
+        if (draftStart == NO_POSITION) {
+            cost.resetTimer(nowNanos);
             return false;
         }
-        int index = position - guessedAt;
+        int index = position - draftStart;
         if (index == 0) {
-            cost.trip(sent, computedMicros, nowNanos);
+            cost.recordRoundTrip(sent, computeMicros, nowNanos);
         }
-        if (index < 0 || index >= guesses.count()) {
+        if (index < 0 || index >= candidates.count()) {
             return false;
         }
-        boolean hit = guesses.tokens()[index] == token;
-        odds.saw(guesses.signs()[index], hit);
-        if (!hit) {
-            guesses = DraftTokens.NONE;
+        boolean accepted = candidates.tokens()[index] == token;
+        activeRates.record(candidates.confidences()[index], accepted);
+        if (!accepted) {
+            candidates = DraftTokens.NONE;
             return false;
         }
         if (index >= sent) {
             return false;
         }
-        right++;
+        acceptedTotal++;
         return true;
     }
 
-    /** Drafts sent. */
-    public int drafts() {
-        return drafts;
+    /** Returns the number of draft tokens sent. */
+    public int sentTotal() {
+        return sentTotal;
     }
 
-    /** Those of them that came true. */
-    public int right() {
-        return right;
+    /** Returns the number of draft tokens accepted. */
+    public int acceptedTotal() {
+        return acceptedTotal;
     }
 
-    /** The generation is over. */
+    /** Releases the draft source when the generation ends. */
     public void close() {
         model.close();
         model = DraftSource.NONE;
     }
 
     /**
-     * How many of them to send.
+     * How many candidates to send.
      *
-     * @param count more than there are where the rest is worth waiting for
-     * @param pace tokens for the time, beside a trip without drafts
+     * @param count exceeds the available candidates if the rest are worth waiting for
+     * @param speedup expected tokens per unit of time, relative to no drafting
      */
-    private record Choice(DraftTokens guesses, int count, double pace) {
-        static final Choice NONE = new Choice(DraftTokens.NONE, 0, WORTH);
+    private record Choice(DraftTokens candidates, int count, double speedup) {
+        static final Choice NONE = new Choice(DraftTokens.NONE, 0, MIN_SPEEDUP);
     }
 
     /**
-     * The number of drafts that promises the most tokens for the time.
+     * Chooses the number of draft tokens with the highest expected speedup.
      *
-     * @param each how long another guess takes, in trips without drafts
+     * @param costPerDraft time to produce one more draft token, in baseline round trips
      */
-    private Choice choose(DraftTokens from, AcceptanceRates ofThese, int most, double each) {
-        int there = from.count();
+    private Choice choose(
+            DraftTokens available, AcceptanceRates rates, int maxDrafts, double costPerDraft) {
+        int availableCount = available.count();
         int best = 0;
-        double bestPace = WORTH;
-        double tokens = 1;
-        double chance = 1;
-        int end = Double.isInfinite(each) ? Math.min(most, there) : most;
+        double bestSpeedup = MIN_SPEEDUP;
+        double expectedTokens = 1;
+        double probability = 1;
+        int end = Double.isInfinite(costPerDraft) ? Math.min(maxDrafts, availableCount) : maxDrafts;
         for (int count = 1; count <= end; count++) {
-            boolean made = count <= there;
-            chance *= made ? ofThese.of(from.signs()[count - 1]) : ofThese.mean();
-            tokens += chance;
-            double time = cost.of(count) + (made ? 0 : (count - there) * each);
-            if (tokens / time > bestPace) {
+            boolean drafted = count <= availableCount;
+            probability *=
+                    drafted ? rates.probability(available.confidences()[count - 1]) : rates.mean();
+            expectedTokens += probability;
+            double time =
+                    cost.relativeCost(count)
+                            + (drafted ? 0 : (count - availableCount) * costPerDraft);
+            if (expectedTokens / time > bestSpeedup) {
                 best = count;
-                bestPace = tokens / time;
+                bestSpeedup = expectedTokens / time;
             }
         }
-        return new Choice(from, best, bestPace);
+        return new Choice(available, best, bestSpeedup);
     }
 }

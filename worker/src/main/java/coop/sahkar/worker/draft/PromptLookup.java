@@ -5,122 +5,133 @@ import java.util.Arrays;
 import java.util.stream.IntStream;
 
 /**
- * Guesses from what stands in a text already. Answers repeat much: code that is edited, names,
- * quotations, lists. The last tokens are looked for further up, and what followed them there may
- * follow here.
+ * Prompt lookup decoding: drafts tokens by finding the latest tokens earlier in the text and
+ * proposing what followed them there. Completions repeat a lot: edited code, names, quotations,
+ * lists.
  */
 final class PromptLookup {
-    /** So many tokens must be the same before what followed is worth a look. */
-    static final int GRAM = 3;
+    /** Minimum match length for a draft. */
+    static final int NGRAM = 3;
 
-    /** Longer matches say no more. */
-    private static final int LONGEST_MATCH = 32;
+    /** Longer matches add no confidence. */
+    private static final int MAX_MATCH = 32;
 
-    /** Earlier places that are compared, the latest first. */
-    private static final int PLACES = 8;
-
-    /** What the caller predicts, behind the prompt's end, and then the generation's own tokens. */
-    private int[] text;
-
-    private final int own;
-    private int length;
-
-    /** By the hash of {@link #GRAM} tokens: one past where they stood last; 0 for nowhere. */
-    private int[] places = new int[0];
-
-    /** By such a place: the one before with the same hash. */
-    private int[] older = new int[0];
-
-    /** Places up to this one are in the index. */
-    private int indexed = GRAM - 1;
+    /** Number of earlier occurrences to compare, latest first. */
+    private static final int MAX_CANDIDATES = 8;
 
     /**
-     * @param prompt what is predicted follows it
-     * @param prediction may be empty
+     * The end of the prompt and the caller's predicted output, followed by the generation's own
+     * tokens.
+     */
+    private int[] text;
+
+    private final int generationStart;
+    private int length;
+
+    /** By n-gram hash: one past its latest occurrence; 0 if there is none. */
+    private int[] latestByHash = new int[0];
+
+    /** By end position: the previous occurrence with the same hash. */
+    private int[] previousWithHash = new int[0];
+
+    /** The last end position that has been indexed. */
+    private int indexed = NGRAM - 1;
+
+    /**
+     * Creates a lookup.
+     *
+     * @param prompt the tokens that precede the prediction
+     * @param prediction the caller's predicted output; may be empty
      */
     PromptLookup(int[] prompt, int[] prediction) {
-        int from = prediction.length == 0 ? prompt.length : prompt.length - LONGEST_MATCH;
+        int from = prediction.length == 0 ? prompt.length : prompt.length - MAX_MATCH;
         int[] end = Arrays.copyOfRange(prompt, Math.max(0, from), prompt.length);
         this.text = IntStream.concat(Arrays.stream(end), Arrays.stream(prediction)).toArray();
-        this.own = text.length;
-        this.length = own;
+        this.generationStart = text.length;
+        this.length = generationStart;
     }
 
-    /** Guesses behind the first {@code known} tokens; what speaks for one is how many match. */
-    DraftTokens behind(int[] tokens, int known) {
-        append(tokens, known);
-        index();
-        if (length < GRAM) {
+    /**
+     * Returns draft tokens to follow the first {@code tokenCount} tokens; confidence is the match
+     * length.
+     */
+    DraftTokens draftsAfter(int[] tokens, int tokenCount) {
+        append(tokens, tokenCount);
+        updateIndex();
+        if (length < NGRAM) {
             return DraftTokens.NONE;
         }
         int match = 0;
         int from = 0;
-        int place = places[slot(length)];
-        for (int i = 0; i < PLACES && place > 0; i++) {
-            int same = common(place);
-            if (same > match) {
-                match = same;
-                from = place;
+        int position = latestByHash[slot(length)];
+        for (int i = 0; i < MAX_CANDIDATES && position > 0; i++) {
+            int matched = matchLength(position);
+            if (matched > match) {
+                match = matched;
+                from = position;
             }
-            place = older[place];
+            position = previousWithHash[position];
         }
         int longest = match;
-        return match < GRAM
+        return match < NGRAM
                 ? DraftTokens.NONE
                 : new DraftTokens(
-                        following(from),
+                        continuation(from),
                         IntStream.range(0, Limits.MAX_DRAFTS).map(i -> longest + i).toArray());
     }
 
-    private void append(int[] tokens, int known) {
-        int more = own + known;
-        if (more > text.length) {
-            text = Arrays.copyOf(text, Math.max(1 << 9, Integer.highestOneBit(more) * 2));
+    private void append(int[] tokens, int tokenCount) {
+        int newLength = generationStart + tokenCount;
+        if (newLength > text.length) {
+            text = Arrays.copyOf(text, Math.max(1 << 9, Integer.highestOneBit(newLength) * 2));
         }
-        System.arraycopy(tokens, length - own, text, length, more - length);
-        length = more;
+        System.arraycopy(tokens, length - generationStart, text, length, newLength - length);
+        length = newLength;
     }
 
-    /** What followed there; behind the end of the text, the guesses themselves go on. */
-    private int[] following(int from) {
+    /**
+     * Returns the tokens that followed a match; past the end of the text, the drafts themselves
+     * repeat.
+     */
+    private int[] continuation(int from) {
         int[] next = new int[Limits.MAX_DRAFTS];
         for (int i = 0; i < next.length; i++) {
-            int at = from + i;
-            next[i] = at < length ? text[at] : next[at - length];
+            int position = from + i;
+            next[i] = position < length ? text[position] : next[position - length];
         }
         return next;
     }
 
-    /** How many tokens before {@code place} are those at the end. */
-    private int common(int place) {
-        int same = 0;
-        while (same < Math.min(place, LONGEST_MATCH)
-                && text[place - 1 - same] == text[length - 1 - same]) {
-            same++;
+    /** Returns how many tokens before {@code position} match the end of the text. */
+    private int matchLength(int position) {
+        int matched = 0;
+        while (matched < Math.min(position, MAX_MATCH)
+                && text[position - 1 - matched] == text[length - 1 - matched]) {
+            matched++;
         }
-        return same;
+        return matched;
     }
 
-    /** Takes in the places that something follows. */
-    private void index() {
-        if (text.length > places.length) {
-            places = new int[Integer.highestOneBit(text.length) * 2];
-            older = new int[places.length];
-            indexed = GRAM - 1;
+    /** Indexes every n-gram that is followed by a token. */
+    private void updateIndex() {
+        if (text.length > latestByHash.length) {
+            latestByHash = new int[Integer.highestOneBit(text.length) * 2];
+            previousWithHash = new int[latestByHash.length];
+            indexed = NGRAM - 1;
         }
         while (indexed < length - 1) {
             indexed++;
             int slot = slot(indexed);
-            older[indexed] = places[slot];
-            places[slot] = indexed;
+            previousWithHash[indexed] = latestByHash[slot];
+            latestByHash[slot] = indexed;
         }
     }
 
     private int slot(int end) {
         int hash = 0;
-        for (int i = end - GRAM; i < end; i++) {
+        for (int i = end - NGRAM; i < end; i++) {
             hash = (hash ^ text[i]) * 0x9E3779B1;
         }
-        return (hash >>> 7) & (places.length - 1);
+        return (hash >>> 7) & (latestByHash.length - 1);
     }
 }

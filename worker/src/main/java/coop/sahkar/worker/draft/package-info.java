@@ -1,6 +1,6 @@
 /**
- * Guesses of what a generation will say, so that one trip round the ring can bring several tokens:
- * from what stands in its text already, and from a draft model, a small one beside the head.
+ * Speculative decoding: drafts tokens so that one round trip through a route can yield several.
+ * Drafts come from prompt lookup and from a small draft model on the head's worker.
  */
 @NullMarked
 package coop.sahkar.worker.draft;

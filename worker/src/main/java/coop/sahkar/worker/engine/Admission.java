@@ -7,7 +7,7 @@ import coop.sahkar.worker.engine.StageMessage.Open;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Decides which sessions a stage lets in: those that are meant for it and that it has room for. */
+/** Admission control for a stage: accepts sessions that match its span and fit its capacity. */
 final class Admission {
     private final SessionTable table;
     private final StageShape shape;
@@ -20,17 +20,16 @@ final class Admission {
         this.limits = limits;
     }
 
-    /** Lets nothing new in from here on. */
+    /** Rejects all new sessions from now on. */
     void drain() {
         draining = true;
     }
 
-    /** Whether nothing new is let in. */
-    boolean draining() {
+    boolean isDraining() {
         return draining;
     }
 
-    /** Whether the stage is what the route has at {@code index}. */
+    /** True if the route's stage at {@code index} matches this stage's span and model size. */
     static boolean serves(Ticket ticket, int index, StageShape shape) {
         return index >= 0
                 && index < ticket.stages().size()
@@ -38,48 +37,53 @@ final class Admission {
                 && ticket.stages().get(index).span().equals(shape.span());
     }
 
-    /** Why a new session cannot be let in at {@code index} of its route; null if it can. */
-    @Nullable Problem refusal(Ticket ticket, int index) {
-        return draining ? leaving(ticket.stages().get(index)) : table.refusal(ticket, index);
+    /**
+     * Returns why a new session cannot be admitted at {@code index} of its route; null if it can.
+     */
+    @Nullable Problem checkAdmission(Ticket ticket, int index) {
+        return draining
+                ? drainingProblem(ticket.stages().get(index))
+                : table.checkCapacity(ticket, index);
     }
 
     /**
-     * Opens a session behind the head; the problem if that cannot be.
+     * Opens a session on a non-head stage; returns the problem, or null on success.
      *
-     * @param onward is told as soon as that is sure
+     * @param forward called as soon as admission is certain
      */
-    @Nullable Problem open(Open open, long nowNanos, Consumer<Open> onward) {
-        Problem problem = misplaced(open);
+    @Nullable Problem open(Open open, long nowNanos, Consumer<Open> forward) {
+        Problem problem = checkSpan(open);
         if (problem == null) {
-            problem = refusal(open.ticket().ticket(), open.stage());
+            problem = checkAdmission(open.ticket().ticket(), open.stage());
         }
         if (problem == null) {
-            onward.accept(open);
+            forward.accept(open);
             table.open(open, nowNanos);
         }
         return problem;
     }
 
-    /** Takes a session behind the head over to a newer route, in the same way. */
-    @Nullable Problem reopen(StageSession known, Open open, long nowNanos, Consumer<Open> onward) {
-        Problem problem = misplaced(open);
-        if (problem == null && !table.reroute(known, open)) {
-            problem = table.refusal(open.ticket().ticket(), open.stage());
+    /** Like {@link #open}, but moves an existing session to a newer route. */
+    @Nullable Problem reopen(
+            StageSession existing, Open open, long nowNanos, Consumer<Open> forward) {
+        Problem problem = checkSpan(open);
+        if (problem == null && !table.reroute(existing, open)) {
+            problem = table.checkCapacity(open.ticket().ticket(), open.stage());
         }
         if (problem == null) {
-            onward.accept(open);
-            known.touch(nowNanos);
+            forward.accept(open);
+            existing.touch(nowNanos);
         }
         return problem;
     }
 
-    /** Says that a head has no room for the newer route of a session. */
-    Problem noRoom(Ticket ticket) {
-        Problem problem = table.refusal(ticket, 0);
-        return problem == null ? leaving(ticket.head()) : problem;
+    /** Builds the error for a head that lacks capacity for a session's newer route. */
+    Problem noCapacity(Ticket ticket) {
+        Problem problem = table.checkCapacity(ticket, 0);
+        return problem == null ? drainingProblem(ticket.head()) : problem;
     }
 
-    private @Nullable Problem misplaced(Open open) {
+    private @Nullable Problem checkSpan(Open open) {
         if (serves(open.ticket().ticket(), open.stage(), shape)) {
             return null;
         }
@@ -89,7 +93,7 @@ final class Admission {
                         .formatted(open.stage(), shape.span(), shape.blockCount()));
     }
 
-    private Problem leaving(RouteStage self) {
+    private Problem drainingProblem(RouteStage self) {
         return new Problem(
                 Problem.Kind.OVERLOADED,
                 "Worker %s is giving up blocks %s and takes no new sessions for them."

@@ -4,96 +4,98 @@ import java.util.List;
 import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;
 
-/** Computes batches, one at a time, and sends what they made. */
+/** Computes batches one at a time and sends their outputs. */
 final class BatchExecutor {
     private final Stage stage;
     private final BatchInput rows;
     private final SessionTable table;
-    private final BatchScheduler batches;
+    private final BatchScheduler scheduler;
     private final BatchOutputSender delivery;
-    private final GenerationManager heads;
+    private final GenerationManager generations;
     private final StageMetrics meter;
     private final LongSupplier nanoClock;
     private final LongSupplier hardwareClock;
-    private final BiConsumer<StageMessage, Long> own;
-    private final BiConsumer<BatchSlice, Exception> refused;
-    private boolean lone;
+    private final BiConsumer<StageMessage, Long> localMessages;
+    private final BiConsumer<BatchSlice, Exception> onFailure;
+    private boolean lastWasSoloDecode;
 
     /**
-     * @param own takes what a batch made for this very stage, and when
-     * @param refused takes what could not be computed, and why
+     * Creates an executor.
+     *
+     * @param localMessages receives outputs addressed to this same stage, with their timestamp
+     * @param onFailure receives slices that could not be computed, with the cause
      */
     BatchExecutor(
             Stage stage,
             BatchInput rows,
             SessionTable table,
-            BatchScheduler batches,
+            BatchScheduler scheduler,
             BatchOutputSender delivery,
-            GenerationManager heads,
+            GenerationManager generations,
             StageMetrics meter,
             LongSupplier nanoClock,
             LongSupplier hardwareClock,
-            BiConsumer<StageMessage, Long> own,
-            BiConsumer<BatchSlice, Exception> refused) {
+            BiConsumer<StageMessage, Long> localMessages,
+            BiConsumer<BatchSlice, Exception> onFailure) {
         this.stage = stage;
         this.rows = rows;
         this.table = table;
-        this.batches = batches;
+        this.scheduler = scheduler;
         this.delivery = delivery;
-        this.heads = heads;
+        this.generations = generations;
         this.meter = meter;
         this.nanoClock = nanoClock;
         this.hardwareClock = hardwareClock;
-        this.own = own;
-        this.refused = refused;
+        this.localMessages = localMessages;
+        this.onFailure = onFailure;
     }
 
-    /** Computes one batch and sends what it made. */
+    /** Computes one batch and sends its outputs. */
     void compute() {
         List<BatchSlice> slices = pick();
-        meter.begins(rows.count(), nanoClock.getAsLong());
-        long began = hardwareClock.getAsLong();
+        meter.markBusy(rows.count(), nanoClock.getAsLong());
+        long startNanos = hardwareClock.getAsLong();
         try {
             stage.compute(rows);
-            made(slices, hardwareClock.getAsLong() - began);
+            onComputed(slices, hardwareClock.getAsLong() - startNanos);
         } catch (StageException e) {
-            refused(slices, e);
+            failBatch(slices, e);
         } finally {
-            meter.ends();
+            meter.markIdle();
         }
     }
 
-    /** Picks the rows of the next batch, and says whose they are. */
+    /** Selects the rows of the next batch and returns each session's slice. */
     List<BatchSlice> pick() {
-        return batches.pick(table.all());
+        return scheduler.pick(table.all());
     }
 
-    /** The batch could not be computed. */
-    void refused(List<BatchSlice> slices, StageException why) {
-        slices.forEach(slice -> refused.accept(slice, why));
+    /** Fails every slice of a batch that could not be computed. */
+    void failBatch(List<BatchSlice> slices, StageException cause) {
+        slices.forEach(slice -> onFailure.accept(slice, cause));
     }
 
-    /** Sends what a batch made that was computed, just now, for so long. */
-    void made(List<BatchSlice> slices, long nanos) {
-        long done = nanoClock.getAsLong();
+    /** Sends the outputs of a batch that just finished after {@code nanos} of compute. */
+    void onComputed(List<BatchSlice> slices, long nanos) {
+        long doneNanos = nanoClock.getAsLong();
         for (BatchSlice slice : slices) {
-            meter.rowsAgain.addAndGet(slice.session().computed(slice));
+            meter.rowsRecomputed.addAndGet(slice.session().onComputed(slice));
         }
-        List<StageMessage> forItself = delivery.send(slices, nanos, refused);
+        List<StageMessage> local = delivery.send(slices, nanos, onFailure);
         for (BatchSlice slice : slices) {
-            slice.session().touch(done);
-            heads.tell(slice.session(), head -> head.computed(nanos));
+            slice.session().touch(doneNanos);
+            generations.withGeneration(slice.session(), head -> head.onBatchComputed(nanos));
         }
-        lone = slices.size() == 1 && slices.getFirst().decodes();
-        meter.batch(slices, done - nanos, done, nanoClock.getAsLong());
-        heads.tellReaders();
-        forItself.forEach(message -> own.accept(message, done));
+        lastWasSoloDecode = slices.size() == 1 && slices.getFirst().isDecode();
+        meter.recordBatch(slices, doneNanos - nanos, doneNanos, nanoClock.getAsLong());
+        generations.emitPending();
+        local.forEach(message -> localMessages.accept(message, doneNanos));
     }
 
-    /** Whether the last batch was one token of the only session; true once for each such batch. */
-    boolean takeLone() {
-        boolean was = lone && table.all().size() == 1;
-        lone = false;
-        return was;
+    /** True if the last batch was one decode step of the only session; resets the flag. */
+    boolean pollSoloDecode() {
+        boolean solo = lastWasSoloDecode && table.all().size() == 1;
+        lastWasSoloDecode = false;
+        return solo;
     }
 }

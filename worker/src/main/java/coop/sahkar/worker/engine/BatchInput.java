@@ -4,18 +4,18 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 
 /**
- * The input of one {@link Stage#compute}: up to {@code capacity} rows, a row being one token of one
- * sequence at one position. Reused from batch to batch; owned by the engine's thread.
+ * The input of one {@link Stage#compute}: up to {@code capacity} rows, each being one token of one
+ * sequence at one position. Reused across batches; owned by the engine thread.
  *
- * <p>At the head a row carries a token id; at any other stage its hidden state stands in {@link
- * #hidden}, F32, native memory, {@code width} floats a row, in row order.
+ * <p>At the head a row holds a token ID. At other stages its hidden state is in {@link #hidden}:
+ * F32 in native memory, {@code width} floats per row, in row order.
  */
 public final class BatchInput {
     public final int[] token;
     public final int[] position;
     public final int[] sequence;
 
-    /** At the tail: whether this row's logits are wanted. Elsewhere not read. */
+    /** Whether to output logits for each row. Read only at the tail. */
     public final boolean[] wantLogits;
 
     /** F32 hidden states, {@code capacity × width}, native. */
@@ -23,7 +23,7 @@ public final class BatchInput {
 
     private final int width;
     private int count;
-    private boolean normed;
+    private boolean embeddingsRequested;
 
     public BatchInput(Arena arena, int capacity, int width) {
         this.token = new int[capacity];
@@ -44,20 +44,19 @@ public final class BatchInput {
 
     public void clear() {
         count = 0;
-        normed = false;
+        embeddingsRequested = false;
     }
 
-    /** At the tail: the hidden states behind the output norm are wanted beside logits. */
-    public void wantNormed() {
-        normed = true;
+    /** Asks the tail to output the hidden states after the output norm in addition to logits. */
+    public void requestEmbeddings() {
+        embeddingsRequested = true;
     }
 
-    /** Whether somebody wants them. */
-    public boolean wantsNormed() {
-        return normed;
+    public boolean embeddingsRequested() {
+        return embeddingsRequested;
     }
 
-    /** Appends a row and returns its index; its hidden state, if any, is written by the caller. */
+    /** Appends a row and returns its index. The caller writes its hidden state, if any. */
     public int add(int token, int position, int sequence, boolean wantLogits) {
         int row = count++;
         this.token[row] = token;
@@ -67,7 +66,7 @@ public final class BatchInput {
         return row;
     }
 
-    /** Where the hidden state of {@code row} stands: {@code width} F32. */
+    /** Returns the memory for the hidden state of {@code row}: {@code width} F32 values. */
     public MemorySegment hiddenOf(int row) {
         long bytes = (long) width * Float.BYTES;
         return hidden.asSlice(row * bytes, bytes);

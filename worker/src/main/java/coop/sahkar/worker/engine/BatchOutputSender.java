@@ -15,7 +15,7 @@ import java.util.function.BiConsumer;
 import java.util.stream.IntStream;
 
 /**
- * Passes on what a batch made: hidden states to the next stages, and from the tail tokens and
+ * Sends a batch's outputs: hidden states to the next stages and, from the tail, tokens and
  * acknowledgements to the heads.
  */
 final class BatchOutputSender {
@@ -30,102 +30,107 @@ final class BatchOutputSender {
     }
 
     /**
-     * Sends everything.
+     * Sends the outputs of all slices.
      *
-     * @param ownNanos how long the batch was computed
-     * @param failed takes the slices whose token could not be chosen, and why
-     * @return what is for this very stage, because it is head and tail at once
+     * @param computeNanos the batch's compute time
+     * @param onFailure receives slices whose token could not be sampled, with the cause
+     * @return messages addressed to this same stage, when it is both head and tail
      */
     List<StageMessage> send(
-            List<BatchSlice> slices, long ownNanos, BiConsumer<BatchSlice, Exception> failed) {
-        int ownMicros = (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(ownNanos));
-        List<StageMessage> own = new ArrayList<>();
+            List<BatchSlice> slices,
+            long computeNanos,
+            BiConsumer<BatchSlice, Exception> onFailure) {
+        int computeMicros =
+                (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(computeNanos));
+        List<StageMessage> local = new ArrayList<>();
         for (BatchSlice slice : slices) {
             RouteStage next = slice.session().downstream();
             BoundaryLog log = slice.session().log();
             if (next != null && log != null) {
                 Frame frame =
-                        outbox.travelling(
-                                next, slice.frame(stage.hiddenStates(), width, ownMicros));
+                        outbox.encode(
+                                next, slice.toFrame(stage.hiddenStates(), width, computeMicros));
                 log.append(frame);
-                Frame wanted = slice.session().behind().toSend(frame);
-                if (wanted != null) {
-                    outbox.add(next, wanted);
+                Frame toSend = slice.session().downstreamState().toSend(frame);
+                if (toSend != null) {
+                    outbox.add(next, toSend);
                 }
             } else {
                 try {
-                    sendToHead(slice, ownMicros, own);
+                    sendToHead(slice, computeMicros, local);
                 } catch (StageException | IllegalStateException | IllegalArgumentException e) {
-                    // Logits or sampling of this one session; the others have nothing to do with
-                    // it.
-                    failed.accept(slice, e);
+                    // Bad logits or a sampling error affect only this session.
+                    onFailure.accept(slice, e);
                 }
             }
         }
         outbox.flush();
-        return own;
+        return local;
     }
 
-    private void sendToHead(BatchSlice slice, int ownMicros, List<StageMessage> own)
+    private void sendToHead(BatchSlice slice, int computeMicros, List<StageMessage> local)
             throws StageException {
         StageSession session = slice.session();
         RouteStage head = session.ticket().head();
         if (slice.wantToken()) {
-            List<Token> tokens = tokens(slice, ownMicros);
+            List<Token> tokens = sampleTokens(slice, computeMicros);
             if (session.index() == 0) {
-                own.add(new Tokens(tokens));
+                local.add(new Tokens(tokens));
             } else {
                 tokens.forEach(token -> outbox.add(head, token));
             }
         } else {
             Progress progress = new Progress(session.id(), session.epoch(), slice.endPosition());
             if (session.index() == 0) {
-                own.add(progress);
+                local.add(progress);
             } else {
                 outbox.send(head, progress);
             }
         }
     }
 
-    /** Chooses the token behind the last that is no draft, and goes on while drafts are right. */
-    private List<Token> tokens(BatchSlice slice, int ownMicros) throws StageException {
+    /**
+     * Samples the token after the last committed one, and continues while draft tokens are
+     * accepted.
+     */
+    private List<Token> sampleTokens(BatchSlice slice, int computeMicros) throws StageException {
         StageSession session = slice.session();
         List<Token> tokens = new ArrayList<>(1 + slice.drafts());
         int index = slice.count() - slice.drafts();
-        int chosen;
+        int sampled;
         do {
             int row = slice.row() + index - 1;
             int position = slice.firstPosition() + index;
-            chosen = session.sample(row, position);
+            sampled = session.sample(row, position);
             tokens.add(
                     new Token(
                             session.id(),
                             session.epoch(),
                             position,
-                            chosen,
-                            session.chances(row, chosen),
+                            sampled,
+                            session.logprobs(row, sampled),
                             session.wantsEmbedding() ? embedding(row) : List.of(),
-                            slice.computedMicros(ownMicros)));
-        } while (index < slice.count() && slice.tokens()[index++] == chosen);
+                            slice.computedMicros(computeMicros)));
+        } while (index < slice.count() && slice.tokens()[index++] == sampled);
         return tokens;
     }
 
     private List<Float> embedding(int row) {
-        float[] state = stage.normed(row).toArray(ValueLayout.JAVA_FLOAT);
+        float[] state = stage.embedding(row).toArray(ValueLayout.JAVA_FLOAT);
         return IntStream.range(0, state.length).mapToObj(i -> state[i]).toList();
     }
 
-    /** What is told when the library refuses to compute. */
-    static Problem refusal(BatchSlice slice, Exception why) {
+    /** Converts a compute or sampling failure to the problem reported to the head. */
+    static Problem toProblem(BatchSlice slice, Exception cause) {
         String message =
                 "Worker %s could not compute positions %d to %d: %s"
                         .formatted(
                                 slice.session().self().workerId(),
                                 slice.firstPosition(),
                                 slice.endPosition(),
-                                why.getMessage());
+                                cause.getMessage());
         // A sampler's failure comes from the request, and another worker would repeat it.
-        return why instanceof StageException
+        return cause instanceof StageException
                 ? ComputeFaults.of(message)
                 : Problem.of(Problem.Kind.INTERNAL, message);
     }

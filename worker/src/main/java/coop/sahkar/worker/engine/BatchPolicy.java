@@ -3,91 +3,89 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.Limits;
 
 /**
- * How rows are put into batches. Goals, in this order: no stage of the ring stands idle while
- * another works; a token on its way is not held up by somebody's long prompt for more than one
- * chunk; prompts get on.
+ * Rules for forming batches. Goals, in order: no stage of a route idles while another works; a
+ * decode step is delayed by at most one chunk of another session's prompt; prefills make progress.
  *
- * <p>All sessions of a head would travel as one clump if it fed every row it has at once, and only
- * one stage would work at a time. So it feeds at most its share of them, as many as there are
- * stages in the ring to work on the other shares. For the same reason it does not join prompts to
- * one large batch.
+ * <p>If a head fed all its rows at once, its sessions would travel as one batch and only one stage
+ * would work at a time. So it splits them into as many micro-batches as the route has stages. For
+ * the same reason it does not merge prompts into one large batch.
  *
- * @param mostChunkRows positions in a chunk of a prompt, and rows of prompts in a batch, at most
- * @param besideDecodeRows rows of prompts in a batch that also has decode rows, at most: so long a
- *     token may be held up by somebody's prompt
- * @param leastChunkRows a chunk of fewer rows is not worth a batch
- * @param chunksPerStage how many chunks per stage a prompt should make, so that the pipe fills
- * @param mostDrafts drafts that go with a token of a lone session at most; 0 for none
+ * @param maxChunkRows maximum positions per prefill chunk, and maximum prefill rows per batch
+ * @param maxMixedPrefillRows maximum prefill rows in a batch that also has decode rows; bounds how
+ *     long a prompt can delay a token
+ * @param minChunkRows smallest chunk that is worth a batch
+ * @param chunksPerStage target number of chunks per stage for a prompt, to fill the pipeline
+ * @param maxDrafts maximum draft tokens per step when only one session runs; 0 for none
  */
 public record BatchPolicy(
-        int mostChunkRows,
-        int besideDecodeRows,
-        int leastChunkRows,
+        int maxChunkRows,
+        int maxMixedPrefillRows,
+        int minChunkRows,
         int chunksPerStage,
-        int mostDrafts) {
+        int maxDrafts) {
 
-    /** What a worker runs with. A frame of 128 positions fits a message at every width. */
+    /** The production policy. A frame of 128 positions fits in a message at every model width. */
     public static final BatchPolicy DEFAULT = new BatchPolicy(128, 64, 16, 8, 15);
 
-    /** Of every batch this share, one in so many rows, is kept for prompts that wait. */
-    private static final int PREFILL_SHARE = 4;
+    /** One in this many rows of each batch is reserved for waiting prefills. */
+    private static final int PREFILL_DIVISOR = 4;
 
-    /** Matrix kernels work on so many rows at once; an odd rest takes as long as a full one. */
+    /**
+     * Matrix kernels process this many rows at once; a partial tile costs as much as a full one.
+     */
     private static final int KERNEL_ROWS = 16;
 
     /**
-     * Of few rows they work on so many at once. Each of the rest takes a third as long as these or
-     * more, so three of them are no faster than a whole.
+     * Tile size for small batches. Each leftover row costs at least a third of a tile, so three are
+     * no faster than a full tile.
      */
     private static final int SMALL_KERNEL_ROWS = 4;
 
-    /**
-     * Of so many rows, or a multiple, llama.cpp compares all at once with what lies before them.
-     */
+    /** llama.cpp computes attention for multiples of this many rows in one pass. */
     private static final int ATTENTION_ROWS = 64;
 
     /**
-     * Behind fewer positions that comparing takes too little to be worth longer chunks. Behind 900
-     * the prompt of a model of 360M costs a quarter less in chunks of 64 than in chunks of 48.
+     * Below this context length, attention is too cheap to justify longer chunks. At 900 positions,
+     * prefill of a 360M model costs a quarter less in chunks of 64 than in chunks of 48.
      */
-    private static final int SHORT_POSITIONS = 400;
+    private static final int SHORT_CONTEXT = 400;
 
     public BatchPolicy {
-        if (leastChunkRows < 1
-                || mostChunkRows < leastChunkRows
-                || besideDecodeRows < 1
-                || besideDecodeRows > mostChunkRows
+        if (minChunkRows < 1
+                || maxChunkRows < minChunkRows
+                || maxMixedPrefillRows < 1
+                || maxMixedPrefillRows > maxChunkRows
                 || chunksPerStage < 1
-                || mostDrafts < 0
-                || mostDrafts > Limits.MAX_DRAFTS) {
+                || maxDrafts < 0
+                || maxDrafts > Limits.MAX_DRAFTS) {
             throw new IllegalArgumentException("batch policy that contradicts itself");
         }
     }
 
-    /** The same with other drafts. */
-    public BatchPolicy withDrafts(int most) {
+    /** Returns a copy with a different draft token limit. */
+    public BatchPolicy withDrafts(int limit) {
         return new BatchPolicy(
-                mostChunkRows, besideDecodeRows, leastChunkRows, chunksPerStage, most);
+                maxChunkRows, maxMixedPrefillRows, minChunkRows, chunksPerStage, limit);
     }
 
     /**
-     * How many decode rows a head puts into one batch.
+     * Returns how many decode rows a head puts into one micro-batch.
      *
-     * @param decoding its generations whose prompt is through
-     * @param stages stages of the longest route among them
+     * @param decoding number of its generations that have finished prefill
+     * @param stages length of the longest route among them
      */
     public int decodeShare(int decoding, int stages) {
         int even = Math.max(1, Math.ceilDiv(decoding, stages));
-        int rest = even % SMALL_KERNEL_ROWS;
-        if (stages > 1 && rest == SMALL_KERNEL_ROWS - 1) {
+        int remainder = even % SMALL_KERNEL_ROWS;
+        if (stages > 1 && remainder == SMALL_KERNEL_ROWS - 1) {
             return even + 1;
         }
-        return stages > 1 && even > SMALL_KERNEL_ROWS ? even - rest : even;
+        return stages > 1 && even > SMALL_KERNEL_ROWS ? even - remainder : even;
     }
 
     /**
-     * The same in fewer and wider batches: one less than there are stages, but never one alone,
-     * which would leave all stages but one idle.
+     * Like {@link #decodeShare}, but for fewer, wider batches: one fewer than there are stages, yet
+     * never just one, which would leave all other stages idle.
      */
     public int wideShare(int decoding, int stages) {
         int narrow = decodeShare(decoding, stages);
@@ -99,53 +97,55 @@ public record BatchPolicy(
     }
 
     /**
-     * With how many rows of prompts in its batch a head takes no further prompt into it.
+     * Returns the number of prefill rows at which a head adds no further prompt to a batch.
      *
-     * @param stages stages of the longest route
+     * @param stages length of the longest route
      */
     public int enoughPrefillRows(int stages) {
-        return stages == 1 ? mostChunkRows : leastChunkRows;
+        return stages == 1 ? maxChunkRows : minChunkRows;
     }
 
     /**
-     * How many decode rows a batch takes at most.
+     * Returns the maximum decode rows per batch.
      *
-     * @param maxRows what the stage takes at once
-     * @param prefillWaits whether rows of prompts wait too
+     * @param maxRows the stage's batch size
+     * @param prefillPending whether prefill rows are waiting too
      */
-    public int decodeRows(int maxRows, boolean prefillWaits) {
-        int kept =
-                prefillWaits ? Math.min(besideDecodeRows, Math.max(1, maxRows / PREFILL_SHARE)) : 0;
-        return Math.max(1, maxRows - kept);
+    public int decodeRows(int maxRows, boolean prefillPending) {
+        int reserved =
+                prefillPending
+                        ? Math.min(maxMixedPrefillRows, Math.max(1, maxRows / PREFILL_DIVISOR))
+                        : 0;
+        return Math.max(1, maxRows - reserved);
     }
 
-    /** How many rows of prompts fit behind {@code decodeRows}. */
+    /** Returns how many prefill rows fit in a batch with {@code decodeRows} decode rows. */
     public int prefillRows(int maxRows, int decodeRows) {
-        int most = decodeRows == 0 ? mostChunkRows : besideDecodeRows;
-        return Math.min(most, maxRows - decodeRows);
+        int limit = decodeRows == 0 ? maxChunkRows : maxMixedPrefillRows;
+        return Math.min(limit, maxRows - decodeRows);
     }
 
     /**
-     * Positions in one chunk of a prompt.
+     * Returns the number of positions per prefill chunk.
      *
-     * @param promptTokens that are still to be computed
-     * @param held positions before them that every stage has
-     * @param stages stages of the route
+     * @param promptTokens tokens still to be computed
+     * @param held preceding positions that every stage has cached
+     * @param stages length of the route
      */
     public int chunkRows(int promptTokens, int held, int stages) {
         if (stages == 1) {
-            return mostChunkRows;
+            return maxChunkRows;
         }
         int even = Math.ceilDiv(promptTokens, stages * chunksPerStage);
-        if (promptTokens >= ATTENTION_ROWS && held + promptTokens >= SHORT_POSITIONS) {
-            int whole = even / ATTENTION_ROWS * ATTENTION_ROWS;
-            return Math.clamp(whole, Math.min(ATTENTION_ROWS, mostChunkRows), mostChunkRows);
+        if (promptTokens >= ATTENTION_ROWS && held + promptTokens >= SHORT_CONTEXT) {
+            int rounded = even / ATTENTION_ROWS * ATTENTION_ROWS;
+            return Math.clamp(rounded, Math.min(ATTENTION_ROWS, maxChunkRows), maxChunkRows);
         }
-        int whole = Math.ceilDiv(even, KERNEL_ROWS) * KERNEL_ROWS;
-        return Math.clamp(whole, leastChunkRows, mostChunkRows);
+        int rounded = Math.ceilDiv(even, KERNEL_ROWS) * KERNEL_ROWS;
+        return Math.clamp(rounded, minChunkRows, maxChunkRows);
     }
 
-    /** How many chunks may be under way before the tail has acknowledged the first. */
+    /** Returns how many chunks may be in flight before the tail acknowledges the first. */
     public int chunksInFlight(int stages) {
         return stages + 1;
     }

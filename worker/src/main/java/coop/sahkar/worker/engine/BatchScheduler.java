@@ -9,9 +9,9 @@ import java.util.Set;
 import java.util.function.LongSupplier;
 
 /**
- * Picks the rows of the next batch from the sessions that have some: decode rows first, then chunks
- * of prompts, each kind in the order in which sessions became ready. A {@link Stage#recurrent}
- * stage computes single rows and chunks in turns, and one chunk at a time.
+ * Selects the rows of the next batch: decode rows first, then prefill chunks, each in the order in
+ * which sessions became ready. A {@link Stage#recurrent} stage alternates between decode rows and
+ * prefill, one chunk at a time.
  */
 final class BatchScheduler {
     private final StageShape shape;
@@ -20,8 +20,8 @@ final class BatchScheduler {
     private final Set<StageSession> ready = new LinkedHashSet<>();
     private final boolean recurrent;
     private final LongSupplier nanoClock;
-    private final BatchWidthTuner width = new BatchWidthTuner();
-    private boolean chunkLast;
+    private final BatchWidthTuner widthTuner = new BatchWidthTuner();
+    private boolean lastWasPrefill;
 
     BatchScheduler(Stage stage, BatchPolicy policy, BatchInput rows, LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
@@ -31,97 +31,104 @@ final class BatchScheduler {
         this.rows = rows;
     }
 
-    /** The session may have rows that wait. */
-    void ready(StageSession session) {
+    /** Marks a session as possibly having queued rows. */
+    void markReady(StageSession session) {
         ready.add(session);
     }
 
-    void forget(StageSession session) {
+    void remove(StageSession session) {
         ready.remove(session);
     }
 
-    boolean empty() {
+    boolean isEmpty() {
         ready.removeIf(session -> session.waitingRows() == 0);
         return ready.isEmpty();
     }
 
-    /** Rows that wait in all sessions. */
+    /** Returns the queued rows of all sessions. */
     int waitingRows() {
         return ready.stream().mapToInt(StageSession::waitingRows).sum();
     }
 
-    /** Fills the rows and says whose they are; what was picked goes to the end of the line. */
+    /**
+     * Fills the row buffer and returns each session's slice; picked sessions move to the back of
+     * the queue.
+     */
     List<BatchSlice> pick(List<StageSession> all) {
         rows.clear();
         List<BatchSlice> slices = new ArrayList<>();
-        boolean prefillWaits = ready.stream().anyMatch(session -> !session.decodes());
-        int stages = stages(all);
+        boolean prefillPending = ready.stream().anyMatch(session -> !session.isDecoding());
+        int stages = maxRouteLength(all);
         if (!recurrent) {
-            pickDecodes(slices, all, stages, prefillWaits);
-            pickPrefill(slices, shape.head() ? policy.enoughPrefillRows(stages) : shape.maxRows());
-        } else if (prefillWaits && !(chunkLast && ready.stream().anyMatch(StageSession::decodes))) {
+            pickDecodes(slices, all, stages, prefillPending);
+            pickPrefill(
+                    slices, shape.isHead() ? policy.enoughPrefillRows(stages) : shape.maxRows());
+        } else if (prefillPending
+                && !(lastWasPrefill && ready.stream().anyMatch(StageSession::isDecoding))) {
             pickPrefill(slices, 1);
-            chunkLast = true;
+            lastWasPrefill = true;
         } else {
             pickDecodes(slices, all, stages, false);
-            chunkLast = false;
+            lastWasPrefill = false;
         }
         slices.forEach(slice -> ready.add(slice.session()));
         return slices;
     }
 
     private void pickDecodes(
-            List<BatchSlice> slices, List<StageSession> all, int stages, boolean prefillWaits) {
-        int decoding = shape.head() ? decoding(all) : 0;
-        int most =
-                Math.min(share(decoding, stages), policy.decodeRows(shape.maxRows(), prefillWaits));
-        Iterator<StageSession> line = ready.iterator();
-        while (line.hasNext() && rows.count() < most) {
-            StageSession session = line.next();
-            int more = session.waitingRows();
-            if (session.decodes() && rows.count() + more <= shape.maxRows()) {
-                slices.add(session.fill(rows, shape.width(), more));
-                line.remove();
+            List<BatchSlice> slices, List<StageSession> all, int stages, boolean prefillPending) {
+        int decoding = shape.isHead() ? countDecoding(all) : 0;
+        int maxRows =
+                Math.min(
+                        decodeShare(decoding, stages),
+                        policy.decodeRows(shape.maxRows(), prefillPending));
+        Iterator<StageSession> queue = ready.iterator();
+        while (queue.hasNext() && rows.count() < maxRows) {
+            StageSession session = queue.next();
+            int waitingRows = session.waitingRows();
+            if (session.isDecoding() && rows.count() + waitingRows <= shape.maxRows()) {
+                slices.add(session.fill(rows, shape.width(), waitingRows));
+                queue.remove();
             }
         }
-        if (shape.head()) {
-            width.fed(rows.count(), decoding, nanoClock.getAsLong());
+        if (shape.isHead()) {
+            widthTuner.onBatch(rows.count(), decoding, nanoClock.getAsLong());
         }
     }
 
-    private void pickPrefill(List<BatchSlice> slices, int enough) {
-        int room = policy.prefillRows(shape.maxRows(), rows.count());
-        int left = room;
-        Iterator<StageSession> line = ready.iterator();
-        while (line.hasNext() && left > 0 && room - left < enough) {
-            StageSession session = line.next();
-            if (!session.decodes()) {
-                BatchSlice slice = session.fill(rows, shape.width(), left);
+    private void pickPrefill(List<BatchSlice> slices, int targetRows) {
+        int capacity = policy.prefillRows(shape.maxRows(), rows.count());
+        int remaining = capacity;
+        Iterator<StageSession> queue = ready.iterator();
+        while (queue.hasNext() && remaining > 0 && capacity - remaining < targetRows) {
+            StageSession session = queue.next();
+            if (!session.isDecoding()) {
+                BatchSlice slice = session.fill(rows, shape.width(), remaining);
                 slices.add(slice);
-                left -= slice.count();
-                line.remove();
+                remaining -= slice.count();
+                queue.remove();
             }
         }
     }
 
-    /** Stages of the longest route. */
-    private static int stages(List<StageSession> all) {
+    private static int maxRouteLength(List<StageSession> all) {
         return all.stream().mapToInt(session -> session.ticket().stages().size()).max().orElse(1);
     }
 
-    /** The head's share of decode rows; every other stage takes all that come. */
-    private int share(int decoding, int stages) {
-        return shape.head()
-                ? width.of(policy.decodeShare(decoding, stages), policy.wideShare(decoding, stages))
+    /** Returns the decode row limit of a head; other stages take all rows that arrive. */
+    private int decodeShare(int decoding, int stages) {
+        return shape.isHead()
+                ? widthTuner.choose(
+                        policy.decodeShare(decoding, stages), policy.wideShare(decoding, stages))
                 : Integer.MAX_VALUE;
     }
 
-    /** The head's generations whose prompt is through. */
-    private static int decoding(List<StageSession> all) {
+    /** Counts the head's generations that have finished prefill. */
+    private static int countDecoding(List<StageSession> all) {
         int decoding = 0;
         for (StageSession session : all) {
             HeadGeneration generation = session.generation();
-            if (generation != null && generation.decoding()) {
+            if (generation != null && generation.isDecoding()) {
                 decoding++;
             }
         }

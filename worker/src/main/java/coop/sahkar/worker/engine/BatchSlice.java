@@ -5,17 +5,17 @@ import coop.sahkar.worker.engine.StageMessage.Frame;
 import java.lang.foreign.MemorySegment;
 
 /**
- * One session's part of a batch: consecutive rows, consecutive positions.
+ * One session's part of a batch: consecutive rows at consecutive positions.
  *
- * @param session whose
+ * @param session the owning session
  * @param row index of the first row in the batch
- * @param firstPosition its position
+ * @param firstPosition position of that row
  * @param tokens the token at each position
- * @param wantToken whether the token after the last that is no draft is to be chosen
- * @param drafts how many of the last tokens are drafts
- * @param cameTrue drafts before the first position that came true
- * @param arrivedNanos when the first row came
- * @param computedMicros time for which the stages before computed the last row
+ * @param wantToken whether to sample after the last non-draft token
+ * @param drafts how many of the last tokens are draft tokens
+ * @param acceptedDrafts accepted draft tokens that precede the first position
+ * @param arrivedNanos when the first row arrived
+ * @param computedMicros the upstream stages' compute time for the last row
  */
 @SuppressWarnings("ArrayRecordComponent")
 record BatchSlice(
@@ -25,7 +25,7 @@ record BatchSlice(
         int[] tokens,
         boolean wantToken,
         int drafts,
-        int[] cameTrue,
+        int[] acceptedDrafts,
         long arrivedNanos,
         int computedMicros) {
 
@@ -37,18 +37,18 @@ record BatchSlice(
         return firstPosition + tokens.length;
     }
 
-    /** Whether it is the next step of an answer: one row whose token is wanted, and drafts. */
-    boolean decodes() {
+    /** True for a decode step: one row that requests a token, plus any draft tokens. */
+    boolean isDecode() {
         return wantToken && tokens.length == 1 + drafts;
     }
 
-    /** How long its last row was computed, here for so long. */
-    int computedMicros(int ownMicros) {
-        return (int) Math.min(Integer.MAX_VALUE, (long) computedMicros + ownMicros);
+    /** Returns the last row's total compute time, including this stage's. */
+    int computedMicros(int localMicros) {
+        return (int) Math.min(Integer.MAX_VALUE, (long) computedMicros + localMicros);
     }
 
-    /** What the batch made of it, as a frame for the next stage. */
-    Frame frame(MemorySegment results, int width, int ownMicros) {
+    /** Wraps the slice's output hidden states in a frame for the next stage. */
+    Frame toFrame(MemorySegment results, int width, int localMicros) {
         return new Frame(
                 session.id(),
                 session.epoch(),
@@ -57,8 +57,8 @@ record BatchSlice(
                 wantToken,
                 HiddenCodec.F32,
                 FrameTensors.write(results, row, count(), width),
-                computedMicros(ownMicros),
+                computedMicros(localMicros),
                 drafts,
-                cameTrue);
+                acceptedDrafts);
     }
 }

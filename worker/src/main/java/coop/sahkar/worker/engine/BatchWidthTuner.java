@@ -1,59 +1,61 @@
 package coop.sahkar.worker.engine;
 
 /**
- * Finds out whether a head's sessions get on faster in more and narrower batches, or in fewer and
- * wider ones. Narrow ones keep every stage of the ring at work. Wide ones go through the weights
- * less often, which is worth more where stages share processors, or where a batch takes its time
- * however few rows it has. Confined to the engine's thread.
+ * Measures whether a head's sessions decode faster in more, narrower batches or in fewer, wider
+ * ones. Narrow batches keep every stage busy. Wide ones read the weights less often, which matters
+ * more when stages share CPUs or a batch has a high fixed cost. Confined to the engine's thread.
  */
 final class BatchWidthTuner {
-    /** A pace is measured while each session gets so many tokens. */
+    /** Tokens per session in one throughput sample. */
     private static final int ROUNDS = 4;
 
-    /** One in so many measurements is of the width that was slower before. */
-    private static final int LOOK_AGAIN = 16;
+    /** One in this many samples retries the slower width. */
+    private static final int EXPLORE_INTERVAL = 16;
 
-    private final double[] paces = new double[2];
+    private final double[] throughputs = new double[2];
     private int narrow = 1;
     private int wide = 1;
     private int current;
-    private int measured;
+    private int samples;
     private int rows;
 
-    /** Whether all sessions go round in the current width, so that its pace can be measured. */
+    /** True once all sessions use the current width, so that its throughput can be measured. */
     private boolean settled;
 
     private long sinceNanos;
 
-    /** How many decode rows a batch has from now on, one of the two. */
-    int of(int fewer, int more) {
-        if (fewer != narrow || more != wide) {
-            narrow = fewer;
-            wide = more;
-            paces[0] = 0;
-            paces[1] = 0;
-            measured = 0;
-            go(0);
+    /** Returns which of the two widths to use for decode rows from now on. */
+    int choose(int narrowRows, int wideRows) {
+        if (narrowRows != narrow || wideRows != wide) {
+            narrow = narrowRows;
+            wide = wideRows;
+            throughputs[0] = 0;
+            throughputs[1] = 0;
+            samples = 0;
+            switchTo(0);
         }
         return current == 0 ? narrow : wide;
     }
 
     /**
-     * A batch is fed.
+     * Records a batch.
      *
      * @param decodes its decode rows
-     * @param sessions that decode
+     * @param sessions number of decoding sessions
      */
-    void fed(int decodes, int sessions, long nowNanos) {
+    void onBatch(int decodes, int sessions, long nowNanos) {
         rows += decodes;
         if (narrow == wide || rows < (settled ? ROUNDS : 1) * sessions) {
             return;
         }
         if (settled && nowNanos > sinceNanos) {
-            double pace = (double) rows / (nowNanos - sinceNanos);
-            paces[current] = paces[current] == 0 ? pace : (paces[current] + pace) / 2;
-            measured++;
-            go(next());
+            double throughput = (double) rows / (nowNanos - sinceNanos);
+            throughputs[current] =
+                    throughputs[current] == 0
+                            ? throughput
+                            : (throughputs[current] + throughput) / 2;
+            samples++;
+            switchTo(next());
         }
         settled |= rows >= sessions;
         rows = 0;
@@ -62,15 +64,15 @@ final class BatchWidthTuner {
 
     private int next() {
         int other = 1 - current;
-        if (paces[other] == 0) {
+        if (throughputs[other] == 0) {
             return other;
         }
-        int faster = paces[1] > paces[0] ? 1 : 0;
-        return measured % LOOK_AGAIN == 0 ? 1 - faster : faster;
+        int faster = throughputs[1] > throughputs[0] ? 1 : 0;
+        return samples % EXPLORE_INTERVAL == 0 ? 1 - faster : faster;
     }
 
-    private void go(int width) {
-        if (width != current || measured == 0) {
+    private void switchTo(int width) {
+        if (width != current || samples == 0) {
             settled = false;
             rows = 0;
         }

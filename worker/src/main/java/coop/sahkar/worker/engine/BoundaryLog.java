@@ -8,16 +8,16 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The hidden states one stage has sent for one session: consecutive positions {@code [start, end)},
- * the oldest on disk where there is one, the others in memory. Bounded: when memory runs out the
- * oldest go to disk, and when that does the oldest are forgotten.
+ * The hidden states that one stage has sent for one session, kept for replay: consecutive positions
+ * {@code [start, end)}. Bounded: when memory runs out the oldest positions spill to disk, if there
+ * is one, and when the disk is full the oldest are discarded.
  *
- * <p>Rows are kept as the next stage has seen them, in the codec of the frame they went in, so an
- * F16 frame takes half the memory and replays with the same bits.
+ * <p>Rows are kept exactly as the next stage received them, in their frame's codec, so an F16 frame
+ * takes half the memory and replays bit for bit.
  *
- * <p>While all goes well it only keeps references to frames that were built anyway. Bytes are
- * copied when positions are sent again: decode frames of one position are joined into chunks then,
- * so that a replay costs the receiver as little as a prefill.
+ * <p>In normal operation the log only references frames that were built anyway. Bytes are copied on
+ * replay, when single-position decode frames are merged into chunks so that the receiver's cost is
+ * that of a prefill.
  */
 final class BoundaryLog {
     private final ArrayDeque<Frame> frames = new ArrayDeque<>();
@@ -25,24 +25,24 @@ final class BoundaryLog {
     private final @Nullable LogFile file;
     private int end;
     private long bytes;
-    private boolean rests;
+    private boolean idle;
 
     BoundaryLog(LogBudget budget) {
         this.budget = budget;
-        this.file = budget.file();
-        budget.join(this);
+        this.file = budget.newFile();
+        budget.register(this);
     }
 
-    /** Keeps a frame that goes out; positions from its first on are forgotten before. */
+    /** Appends an outgoing frame, first truncating the log at the frame's first position. */
     void append(Frame frame) {
         truncate(frame.firstPosition());
         frames.addLast(frame);
         end = frame.endPosition();
-        count(frame.hidden().remaining());
-        budget.settle();
+        addBytes(frame.hidden().remaining());
+        budget.evictToFit();
     }
 
-    /** Nothing was sent yet, and what is below {@code position} never will be. */
+    /** Makes an unused log start at {@code position}; earlier positions will never be sent. */
     void beginAt(int position) {
         if (end != 0) {
             throw new IllegalStateException("a log that has begun at " + start());
@@ -50,12 +50,13 @@ final class BoundaryLog {
         end = position;
     }
 
-    /** Forgets the positions from {@code position} on. */
+    /** Discards the positions from {@code position} on. */
     void truncate(int position) {
         while (!frames.isEmpty() && frames.getLast().endPosition() > position) {
-            Frame last = removed(frames.removeLast());
+            Frame last = countRemoved(frames.removeLast());
             if (last.firstPosition() < position) {
-                added(frames::addLast, FrameSlicer.rows(last, last.firstPosition(), position));
+                addAndCount(
+                        frames::addLast, FrameSlicer.slice(last, last.firstPosition(), position));
             }
         }
         if (file != null && frames.isEmpty()) {
@@ -64,9 +65,9 @@ final class BoundaryLog {
         end = Math.min(end, position);
     }
 
-    /** The first position kept; equals {@link #end} when none is. */
+    /** Returns the first retained position; equals {@link #end} if the log is empty. */
     int start() {
-        if (file != null && !file.empty()) {
+        if (file != null && !file.isEmpty()) {
             return file.start();
         }
         return frames.isEmpty() ? end : frames.getFirst().firstPosition();
@@ -77,129 +78,133 @@ final class BoundaryLog {
         return end;
     }
 
-    /** Of what is in memory. */
+    /** Returns the bytes held in memory. */
     long bytes() {
         return bytes;
     }
 
-    /** Whether its session rests: others have more need of the bytes. */
-    boolean rests() {
-        return rests;
+    /** True if the session is idle, in which case this log is evicted first. */
+    boolean isIdle() {
+        return idle;
     }
 
-    void rest(boolean nowRests) {
-        rests = nowRests;
+    void setIdle(boolean idle) {
+        this.idle = idle;
     }
 
     /**
-     * The positions from {@code position} on, ready to be sent again: all of them, or as many as
-     * make {@code mostBytes}, but at least one frame. Only the last frame of all may want a token:
-     * the head has those of the positions before.
+     * Returns frames that replay the positions from {@code requested} on, up to about {@code
+     * maxBytes} but at least one frame. Only the frame that ends the log may request a token, since
+     * the head already has the earlier ones.
      *
-     * @param wanted below {@link #end}; drafts come with the position before them
-     * @param epoch number of the route they are sent on now
-     * @param mostRows positions in one frame at most
-     * @return empty when that position is kept no more
+     * @param requested below {@link #end}; draft tokens are replayed together with the position
+     *     before them
+     * @param epoch the epoch of the current route
+     * @param maxRows maximum positions per frame
+     * @return empty if the position is no longer retained
      */
-    List<Frame> from(int wanted, int epoch, int mostRows, long mostBytes) {
-        int position = wanted < end ? Math.min(wanted, end - 1 - drafts()) : wanted;
+    List<Frame> replayFrom(int requested, int epoch, int maxRows, long maxBytes) {
+        int position =
+                requested < end ? Math.min(requested, end - 1 - lastDraftCount()) : requested;
         if (position < start()) {
             return List.of();
         }
-        ReplayFrames again =
-                new ReplayFrames(epoch, mostRows, mostBytes, end, wantsLast(), drafts());
+        ReplayFrames replay =
+                new ReplayFrames(epoch, maxRows, maxBytes, end, lastWantsToken(), lastDraftCount());
         if (file != null) {
-            for (LogPage page : file.from(position)) {
-                Frame rows = again.full() ? null : file.read(page, position);
+            for (LogPage page : file.pagesFrom(position)) {
+                Frame rows = replay.isFull() ? null : file.read(page, position);
                 if (rows == null) {
-                    // Full, or lost: what there is until here is sent, what comes behind it is not.
-                    return again.done();
+                    // The batch is full or the page is lost: send what was collected so far.
+                    return replay.build();
                 }
-                again.add(rows);
+                replay.add(rows);
             }
         }
         for (Frame frame : frames) {
             if (frame.endPosition() > position) {
                 int first = Math.max(position, frame.firstPosition());
-                again.add(FrameSlicer.rows(frame, first, frame.endPosition()));
+                replay.add(FrameSlicer.slice(frame, first, frame.endPosition()));
             }
         }
-        return again.done();
+        return replay.build();
     }
 
-    /** Moves a page of the oldest positions out of memory, or drops the oldest frame. */
+    /** Spills a page of the oldest positions to disk, or drops the oldest frame. */
     void evict() {
         if (file == null) {
-            removed(frames.removeFirst());
+            countRemoved(frames.removeFirst());
             return;
         }
-        List<Frame> page = oldest(file.pageBytes());
+        List<Frame> page = takeOldest(file.pageBytes());
         if (page.isEmpty()) {
-            removed(frames.removeFirst()); // not even one row of it fits a page
+            countRemoved(frames.removeFirst()); // a single row is larger than a page
             file.truncate(0);
         } else {
             file.add(page);
         }
     }
 
-    /** Gives everything back. */
+    /** Releases all memory and disk space. */
     void close() {
         frames.clear();
-        count(-bytes);
-        budget.leave(this);
+        addBytes(-bytes);
+        budget.unregister(this);
         if (file != null) {
             file.close();
         }
     }
 
-    /** Takes the oldest frames of one codec, the last one cut, that make so many bytes at most. */
-    private List<Frame> oldest(int mostBytes) {
+    /**
+     * Removes up to {@code maxBytes} of the oldest frames with the same codec, splitting the last.
+     */
+    private List<Frame> takeOldest(int maxBytes) {
         List<Frame> taken = new ArrayList<>();
-        int room = mostBytes;
+        int remainingBytes = maxBytes;
         while (!frames.isEmpty()) {
             Frame next = frames.getFirst();
             int rowBytes = next.hidden().remaining() / next.tokens().length;
-            int rows = Math.min(next.tokens().length, room / rowBytes);
+            int rows = Math.min(next.tokens().length, remainingBytes / rowBytes);
             if (rows == 0 || (!taken.isEmpty() && taken.getFirst().codec() != next.codec())) {
                 break;
             }
-            removed(frames.removeFirst());
-            int cut = next.firstPosition() + rows;
-            taken.add(FrameSlicer.rows(next, next.firstPosition(), cut));
-            room -= rows * rowBytes;
-            if (cut < next.endPosition()) {
-                added(frames::addFirst, FrameSlicer.rows(next, cut, next.endPosition()));
+            countRemoved(frames.removeFirst());
+            int splitAt = next.firstPosition() + rows;
+            taken.add(FrameSlicer.slice(next, next.firstPosition(), splitAt));
+            remainingBytes -= rows * rowBytes;
+            if (splitAt < next.endPosition()) {
+                addAndCount(frames::addFirst, FrameSlicer.slice(next, splitAt, next.endPosition()));
             }
         }
         return taken;
     }
 
-    private Frame removed(Frame frame) {
-        count(-frame.hidden().remaining());
+    private Frame countRemoved(Frame frame) {
+        addBytes(-frame.hidden().remaining());
         return frame;
     }
 
-    private void added(Consumer<Frame> where, Frame frame) {
-        where.accept(frame);
-        count(frame.hidden().remaining());
+    private void addAndCount(Consumer<Frame> inserter, Frame frame) {
+        inserter.accept(frame);
+        addBytes(frame.hidden().remaining());
     }
 
-    private void count(long change) {
-        bytes += change;
-        budget.count(change);
+    private void addBytes(long delta) {
+        bytes += delta;
+        budget.addBytes(delta);
     }
 
-    private int drafts() {
+    private int lastDraftCount() {
         if (!frames.isEmpty()) {
             return frames.getLast().drafts();
         }
-        return file != null && !file.empty() ? file.drafts() : 0;
+        return file != null && !file.isEmpty() ? file.draftCount() : 0;
     }
 
-    private boolean wantsLast() {
+    private boolean lastWantsToken() {
         if (!frames.isEmpty()) {
             return frames.getLast().wantToken();
         }
-        return file != null && !file.empty() && file.wantsToken();
+        return file != null && !file.isEmpty() && file.wantsToken();
     }
 }

@@ -3,47 +3,49 @@ package coop.sahkar.worker.engine;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a stage may keep of a session when a route of it is opened. A session has a turn for each
- * generation that ran in it, one after the other, as a chat goes on; tokens differ from turn to
- * turn, so what a stage may keep depends on the last one that it took part in.
+ * Describes how much of a session's KV cache a stage may reuse when a route is opened. A session
+ * has one turn per generation, as in a chat. The tokens differ between turns, so the reusable
+ * length depends on the last turn in which the stage took part.
  *
- * @param turn epoch in which the generation began that now runs
- * @param positions positions, from 0, that a stage of this turn keeps of what it holds
- * @param priorTurn another turn whose tokens the head has compared; 0 for none
- * @param priorPositions positions whose tokens are the same in both: what a stage keeps that last
- *     took part in the other
- * @param beginning what a stage that holds nothing of it may copy from another session; null for
- *     nothing
+ * @param turn the epoch in which the current generation started
+ * @param positions the prefix length that a stage of the current turn may reuse
+ * @param priorTurn an earlier turn whose tokens the head has compared; 0 for none
+ * @param priorPositions the length of the common prefix of both turns, which a stage that last took
+ *     part in the earlier turn may reuse
+ * @param sharedPrefix the prefix that a stage without this session may copy from another session;
+ *     null for none
  */
 public record CachedPrefix(
         int turn,
         int positions,
         int priorTurn,
         int priorPositions,
-        @Nullable SharedPrefix beginning) {
-    /** Nothing is held anywhere. */
-    public static final CachedPrefix NOTHING = new CachedPrefix(1, 0, 0, 0);
+        @Nullable SharedPrefix sharedPrefix) {
+    /** No stage has anything cached. */
+    public static final CachedPrefix NONE = new CachedPrefix(1, 0, 0, 0);
 
-    /** Where no other session begins like it. */
+    /** Creates an instance without a prefix shared with another session. */
     public CachedPrefix(int turn, int positions, int priorTurn, int priorPositions) {
         this(turn, positions, priorTurn, priorPositions, null);
     }
 
-    /** What a stage keeps that last took part in {@code lastTurn}. */
-    int after(int lastTurn) {
+    /**
+     * Returns the prefix length that a stage may reuse if it last took part in {@code lastTurn}.
+     */
+    int reusablePositions(int lastTurn) {
         if (lastTurn == turn) {
             return positions;
         }
         return lastTurn == priorTurn ? priorPositions : 0;
     }
 
-    /** The same later in the turn. */
-    CachedPrefix with(int nowPositions) {
-        return new CachedPrefix(turn, nowPositions, priorTurn, priorPositions);
+    /** Returns a copy for a later point in the same turn. */
+    CachedPrefix withPositions(int newPositions) {
+        return new CachedPrefix(turn, newPositions, priorTurn, priorPositions);
     }
 
-    /** Positions that some stage has computed before. */
-    int most() {
+    /** Returns the longest prefix that any stage has already computed. */
+    int maxPositions() {
         return Math.max(positions, priorPositions);
     }
 }

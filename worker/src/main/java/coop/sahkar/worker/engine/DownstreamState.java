@@ -3,79 +3,85 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.worker.engine.StageMessage.Frame;
 import org.jspecify.annotations.Nullable;
 
-/** What the stage behind holds of a session, and so what is to be sent there. */
+/**
+ * Tracks which positions of a session the downstream stage holds, and so what must be sent to it.
+ */
 final class DownstreamState {
-    /** It has not said yet what it holds. */
-    private static final int NOT_SAID = -1;
+    /** The downstream stage has not reported yet. */
+    private static final int UNKNOWN = -1;
 
-    /** Nothing is being sent again. */
+    /** No replay is in progress. */
     private static final int NO_RESEND = -1;
 
     /**
-     * What it has said it holds, until the first frame has gone there: rows below are not sent. On
-     * a renewed route nothing is sent before it has said so.
+     * The reported position count, until the first frame is sent; rows below it are skipped. On a
+     * repaired route nothing is sent before the report.
      */
-    private int holds;
+    private int held;
 
-    /** What it still lacks begins here; frames wait in the log meanwhile. */
+    /** First position still to be replayed; new frames wait in the boundary log meanwhile. */
     private int resendFrom = NO_RESEND;
 
     /**
-     * @param silent whether it is yet to say what it holds
+     * Creates the state.
+     *
+     * @param awaitingReport whether the downstream stage has yet to report what it holds
      */
-    DownstreamState(boolean silent) {
-        holds = silent ? NOT_SAID : 0;
+    DownstreamState(boolean awaitingReport) {
+        held = awaitingReport ? UNKNOWN : 0;
     }
 
-    /** On a renewed route it is yet to say what it holds. */
-    void ask() {
-        holds(NOT_SAID);
+    /** Holds back frames until the downstream stage reports on a repaired route. */
+    void awaitReport() {
+        setHeld(UNKNOWN);
     }
 
-    /** It holds positions up to {@code position}. */
-    void holds(int position) {
-        holds = position;
+    /** Records that the downstream stage holds the positions below {@code position}. */
+    void setHeld(int position) {
+        held = position;
         resendFrom = NO_RESEND;
     }
 
-    /** Of so many positions, those that it holds too; all, as long as it has said nothing. */
-    int common(int positions) {
-        return holds == NOT_SAID ? positions : Math.min(holds, positions);
+    /**
+     * Returns how many of these positions the downstream stage also holds; all of them until it
+     * reports.
+     */
+    int commonPositions(int positions) {
+        return held == UNKNOWN ? positions : Math.min(held, positions);
     }
 
-    /** The log's positions from {@code position} on are yet to be sent. */
-    void resend(int position) {
+    /** Records that the log must still be replayed from {@code position} on. */
+    void startResend(int position) {
         resendFrom = position;
     }
 
-    /** Whether some of the log is yet to be sent. */
-    boolean resends() {
+    boolean isResending() {
         return resendFrom != NO_RESEND;
     }
 
-    /** From where on, if it {@link #resends}. */
+    /** Returns the next position to replay, while {@link #isResending}. */
     int resendFrom() {
         return resendFrom;
     }
 
-    /** The log was cut there. */
+    /** Adjusts the replay position after the log was truncated. */
     void truncate(int position) {
         resendFrom = Math.min(resendFrom, position);
     }
 
-    /** Whether it has said what it holds, so that frames flow to it. */
-    boolean flowing() {
-        return holds != NOT_SAID;
+    /** True once the downstream stage has reported, so that frames may be sent. */
+    boolean isFlowing() {
+        return held != UNKNOWN;
     }
 
-    /** What of a frame just computed is to be sent; null for nothing. */
+    /** Returns the part of a computed frame that must be sent; null for none. */
     @Nullable Frame toSend(Frame computed) {
         int end = computed.endPosition();
-        if (!flowing() || resends() || (end <= holds && !computed.wantToken())) {
+        if (!isFlowing() || isResending() || (end <= held && !computed.wantToken())) {
             return null;
         }
-        int first = Math.max(computed.firstPosition(), Math.min(holds, computed.sureEnd() - 1));
-        holds = 0;
-        return FrameSlicer.rows(computed, first, end);
+        int first = Math.max(computed.firstPosition(), Math.min(held, computed.confirmedEnd() - 1));
+        held = 0;
+        return FrameSlicer.slice(computed, first, end);
     }
 }

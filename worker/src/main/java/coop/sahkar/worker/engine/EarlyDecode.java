@@ -12,12 +12,12 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Has a lone session's next token begun before it has come: what a stage does for a token is in
- * good part the same whatever the token, and need not wait for it. Confined to the engine's thread.
+ * Starts the only session's next decode step before its input arrives, since much of a stage's work
+ * is the same for every token. Confined to the engine's thread.
  *
- * <p>In the midst of that no sequence may change. So only the one message that is waited for is
- * taken out of the mailbox then, and only if all it does is to bring that row; anything else ends
- * the waiting, and is taken as usual.
+ * <p>No sequence may change while that step is suspended. So a message is taken from the mailbox
+ * only if it is the awaited one and does nothing but supply that row; any other message aborts the
+ * step and is processed normally.
  */
 final class EarlyDecode {
     private final StageCore core;
@@ -25,14 +25,16 @@ final class EarlyDecode {
     private final BatchInput rows;
     private final Mailbox mailbox;
 
-    /** What the row that came is a batch of. */
+    /** The batch formed from the row that arrived. */
     private List<BatchSlice> slices = List.of();
 
-    /** Its last token has come while the next was waited for. */
-    private @Nullable StageSession ended;
+    /** The session, if its final token arrived during the wait. */
+    private @Nullable StageSession finished;
 
     /**
-     * @param rows where the core puts the rows of a batch
+     * Creates an instance for one engine.
+     *
+     * @param rows the buffer into which the core puts a batch's rows
      */
     EarlyDecode(StageCore core, Stage stage, BatchInput rows, Mailbox mailbox) {
         this.core = core;
@@ -42,111 +44,117 @@ final class EarlyDecode {
     }
 
     /**
-     * Begins the next token of the only session, and waits for it in the midst of that.
+     * Starts the only session's next decode step and waits for its input midway.
      *
-     * @param mail waits for messages; false if none came. Not asked where nothing can be begun
-     * @return whether the token came and was computed
+     * @param awaitMessage waits for a message; false on timeout. Not called if no step can be
+     *     started
+     * @return true if the row arrived and was computed
      */
-    boolean begin(BooleanSupplier mail) {
+    boolean tryDecode(BooleanSupplier awaitMessage) {
         List<StageSession> all = core.sessions();
-        if (!stage.anticipates() || all.size() != 1 || !foreseeable(all.getFirst())) {
+        if (!stage.supportsEarlyStart() || all.size() != 1 || !isEligible(all.getFirst())) {
             return false;
         }
         StageSession session = all.getFirst();
         try {
-            return stage.anticipate(
+            return stage.computeEarly(
                     session.kv().sequence(),
-                    row -> mail.getAsBoolean() && take(session, row),
-                    nanos -> core.work().made(slices, nanos));
+                    row -> awaitMessage.getAsBoolean() && tryTakeRow(session, row),
+                    nanos -> core.executor().onComputed(slices, nanos));
         } catch (StageException e) {
-            core.work().refused(slices, e);
+            core.executor().failBatch(slices, e);
             return true;
         } finally {
             slices = List.of();
-            endIfOver();
+            endIfFinished();
         }
     }
 
-    private void endIfOver() {
-        StageSession over = ended;
-        ended = null;
-        if (over != null) {
-            core.feed(over, over.activeNanos());
+    private void endIfFinished() {
+        StageSession session = finished;
+        finished = null;
+        if (session != null) {
+            core.feed(session, session.lastActiveNanos());
         }
     }
 
-    /** A stage that is head and tail has nothing to wait for. */
-    private static boolean foreseeable(StageSession session) {
+    /** A stage that is both head and tail has nothing to wait for. */
+    private static boolean isEligible(StageSession session) {
         return (session.upstream() != null || session.downstream() != null)
                 && session.waitingRows() == 0
-                && !session.drafted()
-                && !session.kv().isParked()
-                && session.gift() == null
-                && session.arrival() == null
+                && !session.hasComputedDrafts()
+                && !session.kv().isOffloaded()
+                && session.outgoingTransfer() == null
+                && session.incomingTransfer() == null
                 && session.held() < session.ticket().maxPositions()
                 && !session.wantsEmbedding();
     }
 
-    /** Takes the message that waits, if it is the session's next row and no more. */
-    private boolean take(StageSession session, BatchInput row) {
-        if (!(mailbox.only() instanceof EngineEvent.FromPeer(StageMessage message, long arrived))
-                || !message.alone()) {
+    /** Takes the pending message if it is exactly the session's next row. */
+    private boolean tryTakeRow(StageSession session, BatchInput row) {
+        if (!(mailbox.peekIfOnly()
+                        instanceof EngineEvent.FromPeer(StageMessage message, long arrivedNanos))
+                || !message.isSingleToken()) {
             return false;
         }
         return switch (message) {
-            case Frames(List<Frame> frames) when fits(session, frames.getFirst()) -> {
-                core.accept(taken(message), arrived);
-                yield picked(session, row);
+            case Frames(List<Frame> frames) when isNext(session, frames.getFirst()) -> {
+                core.accept(consume(message), arrivedNanos);
+                yield pickRow(session, row);
             }
-            case Tokens(List<Token> tokens) when fits(session, tokens.getFirst()) -> {
-                var _ = taken(message);
-                yield hears(session, tokens.getFirst(), arrived) && picked(session, row);
+            case Tokens(List<Token> tokens) when isNext(session, tokens.getFirst()) -> {
+                var _ = consume(message);
+                yield commitToken(session, tokens.getFirst(), arrivedNanos)
+                        && pickRow(session, row);
             }
             default -> false;
         };
     }
 
-    private StageMessage taken(StageMessage message) {
+    private StageMessage consume(StageMessage message) {
         var _ = mailbox.takeFirst();
         return message;
     }
 
-    private boolean fits(StageSession session, Frame frame) {
+    private boolean isNext(StageSession session, Frame frame) {
         return session.upstream() != null
-                && isOf(session, frame.session(), frame.epoch())
+                && belongsTo(session, frame.session(), frame.epoch())
                 && frame.firstPosition() == session.end()
                 && frame.wantToken()
-                && FrameTensors.problem(frame, stage.shape(), session) == null;
+                && FrameTensors.validate(frame, stage.shape(), session) == null;
     }
 
-    private static boolean fits(StageSession session, Token token) {
+    private static boolean isNext(StageSession session, Token token) {
         HeadGeneration generation = session.generation();
         return generation != null
-                && isOf(session, token.session(), token.epoch())
+                && belongsTo(session, token.session(), token.epoch())
                 && generation.awaits(token);
     }
 
-    private static boolean isOf(StageSession session, SessionId id, int epoch) {
+    private static boolean belongsTo(StageSession session, SessionId id, int epoch) {
         return session.id().equals(id) && session.epoch() == epoch;
     }
 
-    /** Gives the head's generation its token; false if that was its last: it ends later. */
-    private boolean hears(StageSession session, Token token, long arrivedNanos) {
-        core.hear(session, token);
+    /**
+     * Passes the token to the head's generation; false if it was the last, and the session ends
+     * later.
+     */
+    private boolean commitToken(StageSession session, Token token, long arrivedNanos) {
+        core.deliverToken(session, token);
         HeadGeneration generation = session.generation();
-        if (generation == null || generation.over()) {
-            ended = session;
+        if (generation == null || generation.isDone()) {
+            finished = session;
             return false;
         }
         core.feed(session, arrivedNanos);
         return true;
     }
 
-    private boolean picked(StageSession session, BatchInput row) {
+    private boolean pickRow(StageSession session, BatchInput row) {
         if (session.waitingRows() != 1 || row.position[0] != session.held()) {
-            return false; // it is computed as usual
+            return false; // computed on the normal path
         }
-        slices = core.work().pick();
+        slices = core.executor().pick();
         row.token[0] = rows.token[0];
         MemorySegment.copy(rows.hidden, 0, row.hidden, 0, row.hidden.byteSize());
         return true;

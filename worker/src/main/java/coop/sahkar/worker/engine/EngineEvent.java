@@ -4,51 +4,51 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RerouteResult;
 
-/** What lies in an engine's mailbox. */
+/** An event in an engine's mailbox. */
 sealed interface EngineEvent {
 
-    /** A message from a peer, and when it came. */
+    /** A message from a peer, with its arrival time. */
     record FromPeer(StageMessage message, long arrivedNanos) implements EngineEvent {}
 
-    /** A generation to run from this head. */
+    /** Starts a generation on this head. */
     record Start(GenerationStart generation) implements EngineEvent {}
 
-    /** A generation, as it was started in an epoch, that nobody wants any more. */
+    /** Cancels the generation that was started in the given epoch. */
     record Cancel(SessionId session, int epoch) implements EngineEvent {}
 
-    /** A link that broke. */
+    /** The link to a peer broke. */
     record PeerLost(String workerId, String reason) implements EngineEvent {}
 
-    /** What asking for another route for a session came to. */
-    record Rerouted(SessionId session, RerouteResult answer) implements EngineEvent {}
+    /** The result of a request for a replacement route. */
+    record Rerouted(SessionId session, RerouteResult result) implements EngineEvent {}
 
-    /** A draft model has made a guess that a session's generation waits for. */
+    /** The draft model has produced a token that the session's generation waits for. */
     record DraftReady(SessionId session) implements EngineEvent {}
 
-    /** So much lent memory is to spare from here on. */
+    /** Sets the lent memory that cached sessions may use. */
     record SpareMemory(long bytes) implements EngineEvent {}
 
-    /** No new sessions from here on. */
+    /** Stops accepting new sessions. */
     record Drain() implements EngineEvent {}
 
-    /** The sessions that run are to go elsewhere from here on. */
+    /** Starts migrating running sessions to other workers. */
     record Leave() implements EngineEvent {}
 
-    /** The end. */
+    /** Stops the engine. */
     record Stop() implements EngineEvent {}
 
-    /** Gives the core what is for it: all but the end, which is the engine's own affair. */
-    default void handTo(StageCore core) {
+    /** Dispatches this event to the core; {@link Stop} is handled by the engine itself. */
+    default void dispatch(StageCore core) {
         switch (this) {
             case FromPeer(StageMessage message, long arrivedNanos) ->
                     core.accept(message, arrivedNanos);
             case Start(GenerationStart generation) -> core.start(generation);
             case Cancel(SessionId session, int epoch) -> core.cancel(session, epoch);
-            case Rerouted(SessionId session, RerouteResult answer) ->
-                    core.rerouted(session, answer);
-            case PeerLost(String workerId, String reason) -> core.peerLost(workerId, reason);
-            case DraftReady(SessionId session) -> core.drafted(session);
-            case SpareMemory(long bytes) -> core.spare(bytes);
+            case Rerouted(SessionId session, RerouteResult result) ->
+                    core.onRerouted(session, result);
+            case PeerLost(String workerId, String reason) -> core.onPeerLost(workerId, reason);
+            case DraftReady(SessionId session) -> core.onDraftReady(session);
+            case SpareMemory(long bytes) -> core.setSpareBytes(bytes);
             case Drain() -> core.drain();
             case Leave() -> core.leave();
             case Stop() -> {}

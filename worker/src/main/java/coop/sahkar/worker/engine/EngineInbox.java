@@ -7,9 +7,9 @@ import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RouteProvider;
 import java.util.Set;
 
-/** The mailbox of an engine as others see it, whoever empties it. */
+/** The producer side of an engine's mailbox, shared by the threaded and the simulated engine. */
 public abstract sealed class EngineInbox implements StageInbox permits StageEngine, SteppedEngine {
-    /** What the engine has not taken yet. */
+    /** Messages that the engine has not taken yet. */
     final Mailbox mailbox;
 
     private final RouteProvider rerouting;
@@ -20,68 +20,73 @@ public abstract sealed class EngineInbox implements StageInbox permits StageEngi
     }
 
     /**
-     * A probe waits until the engine has done what it is at. So that nobody takes the worker for
-     * lost meanwhile, however long that is, whoever brings the probe says what the stage does.
+     * Answers a probe on the delivering thread if the engine is busy. The probe would otherwise
+     * wait for the current batch, and the head could declare this worker lost in the meantime.
      */
-    static void vouch(StageMessage message, StageMetrics meter, Links links, long nowNanos) {
-        if (message instanceof StageMessage.Probe probe && meter.busy(nowNanos)) {
+    static void answerProbeIfBusy(
+            StageMessage message, StageMetrics meter, Links links, long nowNanos) {
+        if (message instanceof StageMessage.Probe probe && meter.isBusy(nowNanos)) {
             links.send(probe.ticket().ticket().head(), StageMessage.ProbeResponse.computing(probe));
         }
     }
 
     @Override
-    public final void peerLost(String workerId, String reason) {
+    public final void onPeerLost(String workerId, String reason) {
         mailbox.put(new EngineEvent.PeerLost(workerId, reason));
     }
 
     /**
-     * Runs a generation from this head. Its sink hears everything else.
+     * Starts a generation on this head; all further events go to its sink.
      *
-     * @return false when the mailbox is full or the engine is closed; the sink hears nothing then
+     * @return false if the mailbox is full or the engine is closed, in which case the sink is not
+     *     called
      */
     public final boolean start(GenerationStart start) {
-        return mailbox.offer(new EngineEvent.Start(start)) == Mailbox.OfferResult.TAKEN;
+        return mailbox.offer(new EngineEvent.Start(start)) == Mailbox.OfferResult.ACCEPTED;
     }
 
     /**
-     * Gives a generation up and frees its KV in all stages. Its sink need not hear of it.
+     * Cancels a generation and frees its KV cache in all stages. Its sink may not be notified.
      *
-     * @param epoch in which it was started here
+     * @param epoch the epoch in which it was started on this head
      */
     public final void cancel(SessionId session, int epoch) {
         mailbox.put(new EngineEvent.Cancel(session, epoch));
     }
 
-    /** A draft model has made a guess that a session's generation waits for. */
-    public final void drafted(SessionId session) {
+    /**
+     * Signals that the draft model has produced a token that the session's generation waits for.
+     */
+    public final void onDraftReady(SessionId session) {
         mailbox.put(new EngineEvent.DraftReady(session));
     }
 
     /**
-     * Lets sessions that rest have so much memory from here on: no shard needs it now.
+     * Sets the memory that no shard needs and that cached sessions may use.
      *
-     * @param bytes little is theirs anyway
+     * @param bytes a small minimum is always available
      */
-    public final void spare(long bytes) {
+    public final void setSpareBytes(long bytes) {
         mailbox.put(new EngineEvent.SpareMemory(bytes));
     }
 
-    /** Takes no new sessions from here on; those that run may end. */
+    /** Stops accepting new sessions; running ones may finish. */
     public final void drain() {
         mailbox.put(new EngineEvent.Drain());
     }
 
-    /** Has sessions that run here led to other workers, from here on, where there are any. */
+    /** Starts migrating running sessions to other workers, where there are any. */
     public final void leave() {
         mailbox.put(new EngineEvent.Leave());
     }
 
-    /** Asks for another route; the answer comes back through the mailbox. */
-    final void ask(SessionId session, SealedTicket newest, Set<String> lost, Problem why) {
-        rerouting.ask(
+    /** Requests a replacement route; the result arrives through the mailbox. */
+    final void requestRoute(
+            SessionId session, SealedTicket newest, Set<String> lost, Problem cause) {
+        rerouting.requestRoute(
                 newest,
                 lost,
-                why,
-                answer -> mailbox.put(new EngineEvent.Rerouted(session, answer)));
+                cause,
+                result -> mailbox.put(new EngineEvent.Rerouted(session, result)));
     }
 }

@@ -3,20 +3,21 @@ package coop.sahkar.worker.engine;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Every bound of a stage engine.
+ * The limits and timeouts of a stage engine.
  *
- * @param mailboxMessages messages that may wait in the mailbox
- * @param mailboxRows rows that may wait, in the mailbox and behind it
- * @param replayBytes bytes of hidden states sent again to one stage at once; what is left follows
- *     at the next tick
- * @param idleMillis a session that nothing is heard of for this long is dropped, but for stages
- *     whose batches take long. Longer than a head lets a generation stand still; so only sessions
- *     whose end was not heard of are dropped
- * @param stallMillis a generation that no token comes for fails after this long
- * @param askAgainMillis how long a stage waits for positions it asked for before it asks again
- * @param retryAfterMillis what a session is told that finds no room
- * @param closeMillis how long closing the engine waits for a running batch
- * @param timeoutFactor multiplies every timeout of the engine, those above included
+ * @param mailboxMessages maximum messages in the mailbox
+ * @param mailboxRows maximum rows waiting in the mailbox and in the queues after it
+ * @param replayBytes maximum bytes of hidden states resent to one stage at once; the rest follows
+ *     on the next tick
+ * @param idleMillis a session without messages for this long is dropped; extended on stages with
+ *     slow batches. Longer than the head's stall timeout, so it only affects sessions whose close
+ *     message was lost
+ * @param stallMillis a generation fails if no token arrives for this long
+ * @param resendRetryMillis how long a stage waits for missing positions before repeating its resend
+ *     request
+ * @param retryAfterMillis the retry delay reported to a session rejected for lack of capacity
+ * @param closeTimeoutMillis how long closing the engine waits for a running batch
+ * @param timeoutFactor multiplies every timeout of the engine, including those above
  */
 public record EngineLimits(
         int mailboxMessages,
@@ -24,23 +25,23 @@ public record EngineLimits(
         long replayBytes,
         long idleMillis,
         long stallMillis,
-        long askAgainMillis,
+        long resendRetryMillis,
         int retryAfterMillis,
-        long closeMillis,
+        long closeTimeoutMillis,
         int timeoutFactor) {
 
     /**
-     * How long a stage keeps a session whose route is broken, for a repair to take it over. Longer
-     * than a head looks for another route. Where the pool has to heal first, what the stage held is
-     * computed again.
+     * How long a stage keeps a session with a broken route, so that a repair can reuse it. Longer
+     * than the head searches for another route. If the pool must first restore the missing layers,
+     * the stage's KV cache is recomputed.
      */
     static final long ORPHAN_MILLIS = 15_000;
 
-    /** What a worker runs with. */
+    /** The limits used in production. */
     public static final EngineLimits DEFAULT =
             new EngineLimits(4096, 4096, 4L << 20, 60_000, 20_000, 2_000, 1_000, 10_000);
 
-    /** Where batches take long, a session may be idle for so many of them. */
+    /** On a slow stage, the idle timeout is at least this many batch durations. */
     private static final int IDLE_BATCHES = 32;
 
     public EngineLimits {
@@ -49,33 +50,33 @@ public record EngineLimits(
                 || replayBytes < 1
                 || idleMillis < stallMillis
                 || stallMillis < 1
-                || askAgainMillis < 1
+                || resendRetryMillis < 1
                 || retryAfterMillis < 0
-                || closeMillis < 1
+                || closeTimeoutMillis < 1
                 || timeoutFactor < 1) {
             throw new IllegalArgumentException("engine limits that contradict each other");
         }
     }
 
-    /** Limits whose timeouts apply as given. */
+    /** Creates limits with a timeout factor of 1. */
     public EngineLimits(
             int mailboxMessages,
             int mailboxRows,
             long replayBytes,
             long idleMillis,
             long stallMillis,
-            long askAgainMillis,
+            long resendRetryMillis,
             int retryAfterMillis,
-            long closeMillis) {
+            long closeTimeoutMillis) {
         this(
                 mailboxMessages,
                 mailboxRows,
                 replayBytes,
                 idleMillis,
                 stallMillis,
-                askAgainMillis,
+                resendRetryMillis,
                 retryAfterMillis,
-                closeMillis,
+                closeTimeoutMillis,
                 1);
     }
 
@@ -86,24 +87,24 @@ public record EngineLimits(
                 replayBytes,
                 idleMillis,
                 stallMillis,
-                askAgainMillis,
+                resendRetryMillis,
                 retryAfterMillis,
-                closeMillis,
+                closeTimeoutMillis,
                 factor);
     }
 
     /** Applies the timeout factor to a timeout in any unit. */
-    long stretch(long timeout) {
+    long scaleTimeout(long timeout) {
         return timeout * timeoutFactor;
     }
 
     /**
-     * How long nothing may be heard of a session.
+     * Returns how long a session may go without messages.
      *
-     * @param batchNanos the slowest batch of late
+     * @param batchNanos the duration of the slowest recent batch
      */
-    long idleNanos(long batchNanos) {
-        return stretch(
+    long idleTimeoutNanos(long batchNanos) {
+        return scaleTimeout(
                 Math.max(TimeUnit.MILLISECONDS.toNanos(idleMillis), IDLE_BATCHES * batchNanos));
     }
 }

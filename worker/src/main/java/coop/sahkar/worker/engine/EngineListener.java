@@ -1,12 +1,12 @@
 package coop.sahkar.worker.engine;
 
-/** Hears of an engine's state. Called on the engine's thread and must not block it. */
+/** Observes an engine's state. Called on the engine's thread and must not block. */
 @FunctionalInterface
 public interface EngineListener {
     /**
-     * The engine has come into a state.
+     * Called when the engine enters a state.
      *
-     * @param explanation why, in a sentence, when it is {@link EngineState#FAILED}; otherwise empty
+     * @param failure the error message for {@link EngineState#FAILED}; otherwise empty
      */
-    void changed(EngineState state, String explanation);
+    void onStateChanged(EngineState state, String failure);
 }

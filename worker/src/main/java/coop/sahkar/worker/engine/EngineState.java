@@ -1,15 +1,15 @@
 package coop.sahkar.worker.engine;
 
-/** How an engine fares. */
+/** The lifecycle state of a stage engine. */
 public enum EngineState {
     /** The shard is being loaded. */
     LOADING,
-    /** Sessions may come. */
+    /** Accepting sessions. */
     SERVING,
-    /** Sessions that are here may end; no new ones come. */
+    /** Rejecting new sessions while running ones finish. */
     DRAINING,
-    /** It was closed and has given everything back. */
+    /** Closed; all resources are released. */
     STOPPED,
-    /** The shard could not be loaded, or the engine met a fault of ours. */
+    /** Loading failed, or the engine hit an internal error. */
     FAILED
 }

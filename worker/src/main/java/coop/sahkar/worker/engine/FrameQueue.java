@@ -3,12 +3,12 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.worker.engine.StageMessage.Frame;
 import java.util.ArrayDeque;
 
-/** Frames of one session that wait to be computed, and when they came. */
+/** One session's frames waiting to be computed, with their arrival times. */
 final class FrameQueue {
     private final ArrayDeque<Frame> frames = new ArrayDeque<>();
     private final ArrayDeque<Long> arrivals = new ArrayDeque<>();
 
-    /** Adds one that follows. */
+    /** Appends the next consecutive frame. */
     void add(Frame frame, long arrivedNanos) {
         frames.addLast(frame);
         arrivals.addLast(arrivedNanos);
@@ -18,13 +18,13 @@ final class FrameQueue {
         return frames.isEmpty();
     }
 
-    /** The guesses at the end of the last; there is one. */
+    /** Returns the draft tokens of the last frame. The queue must not be empty. */
     UnverifiedDrafts drafts() {
         Frame last = frames.getLast();
-        return UnverifiedDrafts.last(last.drafts(), last.tokens(), last.endPosition());
+        return UnverifiedDrafts.ofLast(last.drafts(), last.tokens(), last.endPosition());
     }
 
-    /** The first; there is one. */
+    /** Returns the first frame. The queue must not be empty. */
     Frame first() {
         return frames.getFirst();
     }
@@ -39,10 +39,10 @@ final class FrameQueue {
     }
 
     /**
-     * Drops what waits from {@code position} on; a frame across it keeps its first part.
+     * Drops queued rows from {@code position} on; a frame that straddles it keeps its first part.
      *
-     * @param held positions that do not wait any more
-     * @return one past the last position that still waits, or else is held
+     * @param held positions already computed
+     * @return one past the last queued position, or {@code held} if none is queued
      */
     int drop(int position, int held) {
         while (!frames.isEmpty() && frames.getLast().firstPosition() >= position) {
@@ -55,8 +55,8 @@ final class FrameQueue {
             return held;
         }
         if (frames.getLast().endPosition() > position) {
-            Frame across = frames.removeLast();
-            frames.addLast(FrameSlicer.rows(across, across.firstPosition(), position));
+            Frame straddling = frames.removeLast();
+            frames.addLast(FrameSlicer.slice(straddling, straddling.firstPosition(), position));
             return position;
         }
         return frames.getLast().endPosition();

@@ -1,60 +1,60 @@
 package coop.sahkar.worker.engine;
 
 /**
- * The rule by which a stage decides over a frame: everything is addressed by position.
+ * Decides what a stage does with an incoming frame, based on its epoch and position.
  *
- * <p>Links keep order, so once a stage has asked its upstream for positions, whatever was under way
- * comes first and is dropped, and what was asked for follows without a gap. Hence a gap is asked
- * for once; only time, not further frames, makes the stage ask again.
+ * <p>Links preserve order. So after a stage requests positions from upstream, frames already in
+ * flight arrive first and are dropped, and the requested ones follow without a gap. A gap is
+ * therefore requested once; only a timeout, not further frames, repeats the request.
  */
 final class FrameRules {
-    /** Nothing was asked for. */
-    static final int NOTHING_ASKED = -1;
+    /** No request is pending. */
+    static final int NO_REQUEST = -1;
 
     /** What to do with a frame. */
     sealed interface Decision {}
 
-    /** Forget the positions from {@code truncateTo} on, then compute the frame. */
+    /** Discard the positions from {@code truncateTo} on, then compute the frame. */
     record Compute(int truncateTo) implements Decision {}
 
-    /** Drop it; ask the upstream to send from {@code position} on. */
+    /** Drop the frame and ask upstream to resend from {@code position} on. */
     record RequestFrom(int position) implements Decision {}
 
-    /** Drop it: what was asked for is on its way. */
+    /** Drop the frame: the requested positions are in flight. */
     record Wait() implements Decision {}
 
-    /** Drop it: it belongs to another route. */
+    /** Drop the frame: it belongs to another epoch. */
     record Stale() implements Decision {}
 
     private FrameRules() {}
 
     /**
-     * Decides over a frame.
+     * Decides what to do with a frame.
      *
-     * @param epoch number of the route the stage knows
-     * @param end positions the stage holds or has queued
-     * @param asked position it has asked for, or {@link #NOTHING_ASKED}
-     * @param frameEpoch number of the frame's route
+     * @param epoch the session's epoch on this stage
+     * @param end positions that the stage holds or has queued
+     * @param requested the pending request's position, or {@link #NO_REQUEST}
+     * @param frameEpoch the frame's epoch
      * @param first the frame's first position
      */
-    static Decision onFrame(int epoch, int end, int asked, int frameEpoch, int first) {
+    static Decision onFrame(int epoch, int end, int requested, int frameEpoch, int first) {
         if (frameEpoch != epoch) {
             return new Stale();
         }
-        if (asked != NOTHING_ASKED) {
-            return first <= asked ? new Compute(first) : new Wait();
+        if (requested != NO_REQUEST) {
+            return first <= requested ? new Compute(first) : new Wait();
         }
         return first <= end ? new Compute(first) : new RequestFrom(end);
     }
 
     /**
-     * Whether the upstream is to be asked for {@code position}.
+     * True if {@code position} should be requested from upstream now.
      *
-     * @param asked position it was asked for before, or {@link #NOTHING_ASKED}
-     * @param waitedNanos time since then
-     * @param askAgainNanos time after which an answer no longer counts as under way
+     * @param requested the pending request's position, or {@link #NO_REQUEST}
+     * @param waitedNanos time since that request
+     * @param retryNanos time after which it is repeated
      */
-    static boolean asks(int position, int asked, long waitedNanos, long askAgainNanos) {
-        return asked == NOTHING_ASKED || position < asked || waitedNanos >= askAgainNanos;
+    static boolean shouldRequest(int position, int requested, long waitedNanos, long retryNanos) {
+        return requested == NO_REQUEST || position < requested || waitedNanos >= retryNanos;
     }
 }

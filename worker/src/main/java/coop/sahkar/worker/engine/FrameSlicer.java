@@ -6,17 +6,17 @@ import java.nio.ByteOrder;
 import java.util.Arrays;
 import java.util.List;
 
-/** Frames cut by position and joined again. */
+/** Slices frames by position and joins them. */
 final class FrameSlicer {
     private static final int[] NONE = {};
 
     private FrameSlicer() {}
 
     /**
-     * The positions {@code [first, end)} of a frame; its bytes are shared, not copied. A token is
-     * wanted as long as the last position that is no draft is among them.
+     * Returns positions {@code [first, end)} of a frame, sharing its bytes. The slice requests a
+     * token only if the frame does and the slice contains the last non-draft position.
      */
-    static Frame rows(Frame frame, int first, int end) {
+    static Frame slice(Frame frame, int first, int end) {
         if (first == frame.firstPosition() && end == frame.endPosition()) {
             return frame;
         }
@@ -31,18 +31,18 @@ final class FrameSlicer {
                 frame.epoch(),
                 first,
                 Arrays.copyOfRange(frame.tokens(), from, to),
-                frame.wantToken() && first < frame.sureEnd() && end >= frame.sureEnd(),
+                frame.wantToken() && first < frame.confirmedEnd() && end >= frame.confirmedEnd(),
                 frame.codec(),
                 hidden.order(ByteOrder.LITTLE_ENDIAN),
                 frame.computedMicros(),
-                first < frame.sureEnd() ? Math.max(0, end - frame.sureEnd()) : 0,
-                first == frame.firstPosition() ? frame.cameTrue() : NONE);
+                first < frame.confirmedEnd() ? Math.max(0, end - frame.confirmedEnd()) : 0,
+                first == frame.firstPosition() ? frame.acceptedDrafts() : NONE);
     }
 
     /**
-     * Frames of one codec that follow each other, as one.
+     * Concatenates consecutive frames that use the same codec.
      *
-     * @param drafts how many of the last positions are drafts
+     * @param drafts the number of trailing positions that are draft tokens
      */
     static Frame join(List<Frame> parts, int epoch, boolean wantToken, int drafts) {
         int rows = parts.stream().mapToInt(part -> part.tokens().length).sum();
@@ -66,6 +66,6 @@ final class FrameSlicer {
                 hidden.flip().asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN),
                 0,
                 drafts,
-                first.cameTrue());
+                first.acceptedDrafts());
     }
 }

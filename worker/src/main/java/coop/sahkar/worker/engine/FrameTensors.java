@@ -12,27 +12,27 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import org.jspecify.annotations.Nullable;
 
-/** Hidden states between the bytes of a frame and the floats of a batch. */
+/** Validates the hidden states in a frame and copies them between frame bytes and batch floats. */
 final class FrameTensors {
     private static final ValueLayout.OfFloat FLOAT =
             ValueLayout.JAVA_FLOAT_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN);
 
-    // Of absolute values as bits, those of infinity and of what is no number are largest. The bits
-    // are copied into arrays first: loops over those are fast before the JIT has seen them often.
-    private static final int FLOAT_ABSOLUTE = 0x7fff_ffff;
+    // With the sign bit cleared, infinity and NaN have the largest bit patterns. The bits are
+    // copied into arrays first, because array loops are fast even before the JIT has warmed up.
+    private static final int FLOAT_ABS_MASK = 0x7fff_ffff;
     private static final int FLOAT_INFINITY = 0x7f80_0000;
-    private static final int HALF_ABSOLUTE = 0x7fff;
+    private static final int HALF_ABS_MASK = 0x7fff;
     private static final int HALF_INFINITY = 0x7c00;
 
     private FrameTensors() {}
 
     /** Validates a frame that the previous stage sent for a session; null if it is valid. */
-    static @Nullable Problem problem(Frame frame, StageShape shape, StageSession session) {
-        String malformed = fault(frame, shape, session.ticket().maxPositions());
+    static @Nullable Problem validate(Frame frame, StageShape shape, StageSession session) {
+        String malformed = formatError(frame, shape, session.ticket().maxPositions());
         if (malformed != null) {
             return Problem.of(Problem.Kind.PROTOCOL, malformed);
         }
-        if (finite(frame)) {
+        if (isFinite(frame)) {
             return null;
         }
         RouteStage sender = session.ticket().stages().get(session.index() - 1);
@@ -50,7 +50,7 @@ final class FrameTensors {
                                 advice));
     }
 
-    private static @Nullable String fault(Frame frame, StageShape shape, int maxPositions) {
+    private static @Nullable String formatError(Frame frame, StageShape shape, int maxPositions) {
         int width = shape.width();
         int rows = frame.tokens().length;
         if (rows < 1 || rows > Limits.MAX_FRAME_POSITIONS) {
@@ -74,24 +74,24 @@ final class FrameTensors {
                     .formatted(rows, frame.drafts(), frame.wantToken() ? "a" : "no");
         }
         for (int token : frame.tokens()) {
-            if (shape.tail() && (token < 0 || token >= shape.vocabulary())) {
+            if (shape.isTail() && (token < 0 || token >= shape.vocabularySize())) {
                 return "A frame names token %d; the vocabulary has %d."
-                        .formatted(token, shape.vocabulary());
+                        .formatted(token, shape.vocabularySize());
             }
         }
         return null;
     }
 
-    /** Whether all values are numbers: one that is not would fail every session of its batch. */
-    private static boolean finite(Frame frame) {
+    /** Returns true if no value is NaN or infinite. One such value would fail the whole batch. */
+    private static boolean isFinite(Frame frame) {
         ByteBuffer bytes = frame.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
         return switch (frame.codec()) {
             case F32 -> {
                 int[] bits = new int[bytes.remaining() / Float.BYTES];
                 bytes.asIntBuffer().get(bits);
                 int largest = 0;
-                for (int one : bits) {
-                    largest = Math.max(largest, one & FLOAT_ABSOLUTE);
+                for (int value : bits) {
+                    largest = Math.max(largest, value & FLOAT_ABS_MASK);
                 }
                 yield largest < FLOAT_INFINITY;
             }
@@ -99,25 +99,25 @@ final class FrameTensors {
                 short[] bits = new short[bytes.remaining() / Short.BYTES];
                 bytes.asShortBuffer().get(bits);
                 int largest = 0;
-                for (short one : bits) {
-                    largest = Math.max(largest, one & HALF_ABSOLUTE);
+                for (short value : bits) {
+                    largest = Math.max(largest, value & HALF_ABS_MASK);
                 }
                 yield largest < HALF_INFINITY;
             }
         };
     }
 
-    /** Copies {@code count} rows of a frame, from its row {@code from} on, into a batch. */
-    static void read(Frame frame, int from, int count, int width, MemorySegment into, int row) {
+    /** Copies {@code count} rows of a frame, starting at row {@code from}, into a batch. */
+    static void read(Frame frame, int from, int count, int width, MemorySegment batch, int row) {
         int rowBytes = width * frame.codec().bytesPerValue();
         ByteBuffer all = frame.hidden();
         ByteBuffer rows = all.slice(all.position() + from * rowBytes, count * rowBytes);
         long floats = (long) width * Float.BYTES;
-        ByteBuffer target = into.asSlice(row * floats, count * floats).asByteBuffer();
+        ByteBuffer target = batch.asSlice(row * floats, count * floats).asByteBuffer();
         coop.sahkar.proto.HiddenStates.decode(rows, frame.codec(), target);
     }
 
-    /** Copies {@code count} rows of a batch's result, from {@code row} on, into F32 bytes. */
+    /** Copies {@code count} rows of a batch's output, starting at {@code row}, into F32 bytes. */
     static ByteBuffer write(MemorySegment results, int row, int count, int width) {
         byte[] bytes = new byte[Math.multiplyExact(count * width, Float.BYTES)];
         MemorySegment.copy(

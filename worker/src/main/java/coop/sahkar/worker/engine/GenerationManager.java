@@ -20,8 +20,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Where the engine and its generations meet: checks what is to be started, and keeps a fault in one
- * generation's sink from reaching the others.
+ * Connects the engine to a head's generations: validates and creates them, and keeps an exception
+ * in one generation's sink from affecting the others.
  */
 final class GenerationManager {
     private static final Logger LOG = LoggerFactory.getLogger(GenerationManager.class);
@@ -32,8 +32,8 @@ final class GenerationManager {
     private final BatchPolicy policy;
     private final EngineLimits limits;
 
-    /** Bounded by the open sessions: each has the tokens of one trip under way. */
-    private final Queue<StageSession> toTell = new ArrayDeque<>();
+    /** Bounded by the open sessions, each of which has one round trip's tokens pending. */
+    private final Queue<StageSession> pendingEmits = new ArrayDeque<>();
 
     GenerationManager(@Nullable Vocabulary vocabulary, BatchPolicy policy, EngineLimits limits) {
         this.vocabulary = vocabulary;
@@ -41,8 +41,8 @@ final class GenerationManager {
         this.limits = limits;
     }
 
-    /** What is wrong with a generation; null if nothing is. */
-    @Nullable Problem fault(GenerationStart start, StageShape shape) {
+    /** Returns why a generation cannot start; null if it is valid. */
+    @Nullable Problem validate(GenerationStart start, StageShape shape) {
         Ticket ticket = start.ticket().ticket();
         if (vocabulary == null || !Admission.serves(ticket, 0, shape)) {
             return Problem.of(
@@ -77,11 +77,11 @@ final class GenerationManager {
     }
 
     /**
-     * Sets a generation up that {@link #fault} has nothing against.
+     * Creates a generation that has passed {@link #validate}.
      *
-     * @param held positions that the head's stage has kept of it
+     * @param held positions already in the head's KV cache
      */
-    HeadGeneration generation(GenerationStart start, int held, long nowNanos) {
+    HeadGeneration createGeneration(GenerationStart start, int held, long nowNanos) {
         if (vocabulary == null) {
             throw new IllegalStateException("a generation on a stage without a vocabulary");
         }
@@ -96,61 +96,70 @@ final class GenerationManager {
                         limits.stallMillis(),
                         limits.timeoutFactor(),
                         nowNanos);
-        generation.begins(held);
+        generation.onCacheHit(held);
         return generation;
     }
 
-    /** The problem with going over from a session that runs here, if it is not an older one. */
-    @Nullable Problem older(StageSession known, Ticket ticket) {
-        return ticket.epoch() > known.epoch()
+    /** Returns a problem unless the ticket's epoch is newer than that of the existing session. */
+    @Nullable Problem checkNewerEpoch(StageSession existing, Ticket ticket) {
+        return ticket.epoch() > existing.epoch()
                 ? null
                 : Problem.of(
                         Problem.Kind.PROTOCOL,
                         "Session %s already runs here on route %d."
-                                .formatted(ticket.session(), known.epoch()));
-    }
-
-    /** Where the same turn went on here after its reader was lost, it goes on behind that. */
-    static GenerationStart goingOn(GenerationStart start, @Nullable StageSession known) {
-        PastTurn past = known == null || known.turn() != start.turn() ? null : known.past();
-        return past == null ? start : start.goingOn(past);
+                                .formatted(ticket.session(), existing.epoch()));
     }
 
     /**
-     * How a generation's route is opened. Where another head takes it over, all positions but the
-     * last are what they were, unless it is seen here that they are not. Where it is the chat's
-     * next turn, those are that are seen here to be.
-     *
-     * @param beginning what it has in common with another session; null for nothing
+     * Resumes after the tokens generated here, if the same turn continued after its client was
+     * lost.
      */
-    Open opening(
-            GenerationStart start, @Nullable StageSession known, @Nullable SharedPrefix beginning) {
+    static GenerationStart resumeIfSameTurn(
+            GenerationStart start, @Nullable StageSession existing) {
+        PastTurn past =
+                existing == null || existing.turn() != start.turn() ? null : existing.pastTurn();
+        return past == null ? start : start.resumeFrom(past);
+    }
+
+    /**
+     * Builds the message that opens a generation's route, including which cached positions stages
+     * may keep. On takeover from another head, all positions but the last are kept unless this head
+     * sees a mismatch. On a chat's next turn, only the prefix that this head sees to match is kept.
+     *
+     * @param sharedPrefix the prefix shared with another session; null for none
+     */
+    Open createOpen(
+            GenerationStart start,
+            @Nullable StageSession existing,
+            @Nullable SharedPrefix sharedPrefix) {
         int turn = start.turn();
-        int most = start.prompt().length + start.committed().length - 1;
-        boolean begins = start.ticket().ticket().epoch() == turn;
-        PastTurn before = known == null ? null : known.past();
-        CachedPrefix keep = new CachedPrefix(turn, begins ? 0 : most, 0, 0, beginning);
-        if (known != null && before != null) {
-            int common = Math.min(most, before.common(start));
-            keep =
-                    known.turn() == turn
-                            ? keep.with(common)
-                            : new CachedPrefix(turn, keep.positions(), known.turn(), common);
+        int maxKept = start.prompt().length + start.committed().length - 1;
+        boolean isTurnStart = start.ticket().ticket().epoch() == turn;
+        PastTurn previous = existing == null ? null : existing.pastTurn();
+        CachedPrefix retention =
+                new CachedPrefix(turn, isTurnStart ? 0 : maxKept, 0, 0, sharedPrefix);
+        if (existing != null && previous != null) {
+            int common = Math.min(maxKept, previous.commonPrefixLength(start));
+            retention =
+                    existing.turn() == turn
+                            ? retention.withPositions(common)
+                            : new CachedPrefix(
+                                    turn, retention.positions(), existing.turn(), common);
         }
-        return new Open(start.ticket(), 0, start.sampling(), keep);
+        return new Open(start.ticket(), 0, start.sampling(), retention);
     }
 
     /**
-     * How many drafts may go with a session's next token. Where others keep the stages busy,
-     * guesses would hold them up.
+     * Returns the maximum draft tokens for a session's next step. The limit is shared among
+     * sessions, since drafts would delay the others.
      *
-     * @param sessions that are open here
+     * @param sessions number of open sessions
      */
-    int mostDrafts(int sessions, StageSession session) {
-        return session.wantsEmbedding() ? 0 : policy.mostDrafts() / Math.max(1, sessions);
+    int maxDrafts(int sessions, StageSession session) {
+        return session.wantsEmbedding() ? 0 : policy.maxDrafts() / Math.max(1, sessions);
     }
 
-    /** What a generation feeds into its own stage. */
+    /** Builds the frame that a generation feeds into its own stage. */
     static Frame frame(StageSession session, Chunk chunk) {
         return new Frame(
                 session.id(),
@@ -162,39 +171,42 @@ final class GenerationManager {
                 NO_HIDDEN,
                 0,
                 chunk.drafts(),
-                chunk.cameTrue());
+                chunk.acceptedDrafts());
     }
 
-    /** Tells whoever asked for a generation that it will not run. */
-    static void refuse(GenerationStart start, Problem problem) {
+    /** Reports to a generation's sink that it will not run. */
+    static void reject(GenerationStart start, Problem problem) {
         start.drafter().close();
         try {
-            start.sink().failed(problem, "");
+            start.sink().onFailed(problem, "");
         } catch (RuntimeException e) {
             LOG.error("a generation's sink threw while it was refused", e);
         }
     }
 
-    /** A session's generation has something to tell its reader, when there is time. */
-    void tellLater(StageSession session) {
-        toTell.add(session);
+    /** Queues a session whose generation has output for its client. */
+    void scheduleEmit(StageSession session) {
+        pendingEmits.add(session);
     }
 
-    /** Lets generations tell their readers what they have committed. */
-    void tellReaders() {
-        for (StageSession next = toTell.poll(); next != null; next = toTell.poll()) {
-            tell(next, HeadGeneration::tell);
+    /** Lets the queued generations emit their committed tokens to their clients. */
+    void emitPending() {
+        for (StageSession next = pendingEmits.poll(); next != null; next = pendingEmits.poll()) {
+            withGeneration(next, HeadGeneration::flushDeltas);
         }
     }
 
-    /** Says a word to a session's generation; if its sink throws, that generation is over. */
-    void tell(StageSession session, Consumer<HeadGeneration> word) {
+    /**
+     * Applies an action to the session's generation, if any; cancels the generation if its sink
+     * throws.
+     */
+    void withGeneration(StageSession session, Consumer<HeadGeneration> action) {
         HeadGeneration generation = session.generation();
         if (generation == null) {
             return;
         }
         try {
-            word.accept(generation);
+            action.accept(generation);
         } catch (RuntimeException e) {
             LOG.error("session {}: its sink threw; the generation is given up", session.id(), e);
             generation.cancel();

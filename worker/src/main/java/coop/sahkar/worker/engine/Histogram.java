@@ -3,8 +3,8 @@ package coop.sahkar.worker.engine;
 import java.util.concurrent.atomic.AtomicLongArray;
 
 /**
- * Counts durations in buckets that grow by an eighth or less of their octave, so that a quantile is
- * right within 13 percent. One thread records, any thread reads.
+ * A log-linear histogram of durations with eight buckets per octave, so quantiles are accurate to
+ * 13 percent. Single writer, any number of readers.
  */
 final class Histogram {
     private static final int STEPS_LOG2 = 3;
@@ -19,20 +19,22 @@ final class Histogram {
     }
 
     long count() {
-        long all = 0;
+        long total = 0;
         for (int i = 0; i < BUCKETS; i++) {
-            all += counts.get(i);
+            total += counts.get(i);
         }
-        return all;
+        return total;
     }
 
-    /** The duration that the given share of all does not exceed; 0 when there is none. */
-    int quantile(double share) {
-        long wanted = (long) Math.ceil(share * count());
+    /**
+     * Returns the duration that the given fraction of samples does not exceed; 0 if there are none.
+     */
+    int quantile(double fraction) {
+        long rank = (long) Math.ceil(fraction * count());
         long seen = 0;
-        for (int i = 0; i < BUCKETS && wanted > 0; i++) {
+        for (int i = 0; i < BUCKETS && rank > 0; i++) {
             seen += counts.get(i);
-            if (seen >= wanted) {
+            if (seen >= rank) {
                 return highestOf(i);
             }
         }

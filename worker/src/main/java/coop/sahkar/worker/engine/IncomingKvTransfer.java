@@ -7,111 +7,114 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 
-/** KV on its way to a session, from the worker whose place is taken. */
+/** A session's KV cache being received from the worker that this one replaces. */
 final class IncomingKvTransfer {
-    /** What a piece that came is. */
+    /** The state of the transfer after a piece has arrived. */
     enum Status {
-        /** More is to come of the portion. */
-        MORE,
-        /** The portion is here; the next one is to be asked for. */
-        PORTION,
-        /** All is here. */
-        ALL,
-        /** It does not fit what came before or what was asked for. */
-        WRONG
+        /** More pieces of the current chunk will follow. */
+        IN_PROGRESS,
+        /** The chunk is complete; request the next one. */
+        CHUNK_COMPLETE,
+        /** All bytes have arrived. */
+        COMPLETE,
+        /** The piece contradicts the request or earlier pieces. */
+        INVALID
     }
 
-    private final RouteStage from;
-    private final int most;
+    private final RouteStage source;
+    private final int maxPositions;
     private final boolean tail;
-    private final long beganNanos;
+    private final long startNanos;
     private final List<ByteBuffer> pieces = new ArrayList<>();
-    private long heardNanos;
+    private long lastReceivedNanos;
     private int positions;
     private long bytes;
     private long received;
     private int[] tokens = new int[0];
 
     /**
-     * @param most positions at most
-     * @param tail whether tokens are to come with it
+     * Starts a transfer.
+     *
+     * @param maxPositions maximum number of positions
+     * @param tail whether the token history must be included
      */
-    IncomingKvTransfer(RouteStage from, int most, boolean tail, long nowNanos) {
-        this.from = from;
-        this.most = most;
+    IncomingKvTransfer(RouteStage source, int maxPositions, boolean tail, long nowNanos) {
+        this.source = source;
+        this.maxPositions = maxPositions;
         this.tail = tail;
-        this.beganNanos = nowNanos;
-        this.heardNanos = nowNanos;
+        this.startNanos = nowNanos;
+        this.lastReceivedNanos = nowNanos;
     }
 
-    /** Takes the next piece. Nothing is allocated for what has not come. */
-    Status take(KvChunk part, long nowNanos) {
+    /** Validates and stores the next piece. Allocates nothing for bytes that have not arrived. */
+    Status accept(KvChunk part, long nowNanos) {
         if (pieces.isEmpty()) {
             positions = part.positions();
             bytes = part.bytes();
             tokens = part.tokens();
         }
-        boolean fits =
-                part.workerId().equals(from.workerId())
+        boolean valid =
+                part.workerId().equals(source.workerId())
                         && positions > 0
-                        && positions <= most
+                        && positions <= maxPositions
                         && bytes <= Limits.MAX_KV_BYTES
                         && part.positions() == positions
                         && part.bytes() == bytes
                         && part.offset() == received
-                        && part.part().hasRemaining()
-                        && received + part.part().remaining() <= bytes
+                        && part.data().hasRemaining()
+                        && received + part.data().remaining() <= bytes
                         && tokens.length == (tail ? positions : 0);
-        if (!fits) {
-            return Status.WRONG;
+        if (!valid) {
+            return Status.INVALID;
         }
-        pieces.add(part.part());
-        received += part.part().remaining();
-        heardNanos = nowNanos;
+        pieces.add(part.data());
+        received += part.data().remaining();
+        lastReceivedNanos = nowNanos;
         if (received == bytes) {
-            return Status.ALL;
+            return Status.COMPLETE;
         }
-        return received % OutgoingKvTransfer.PORTION_BYTES == 0 ? Status.PORTION : Status.MORE;
+        return received % OutgoingKvTransfer.CHUNK_BYTES == 0
+                ? Status.CHUNK_COMPLETE
+                : Status.IN_PROGRESS;
     }
 
-    RouteStage from() {
-        return from;
+    RouteStage source() {
+        return source;
     }
 
     List<ByteBuffer> pieces() {
         return pieces;
     }
 
-    /** Positions that all of it holds; 0 before the first piece. */
+    /** Returns the total number of positions; 0 before the first piece. */
     int positions() {
         return positions;
     }
 
-    /** The token at each, for a tail. */
+    /** Returns the token at each position; only for a tail. */
     int[] tokens() {
         return tokens;
     }
 
-    /** Bytes that have come. */
+    /** Returns the number of bytes received. */
     long received() {
         return received;
     }
 
-    /** Positions whose part of the bytes has come. */
-    int positionsCome() {
+    /** Returns the progress, in positions. */
+    int positionsReceived() {
         return bytes == 0 ? 0 : (int) (positions * received / bytes);
     }
 
-    /** Most positions that were asked for. */
-    int most() {
-        return most;
+    int maxPositions() {
+        return maxPositions;
     }
 
-    long beganNanos() {
-        return beganNanos;
+    long startNanos() {
+        return startNanos;
     }
 
-    long heardNanos() {
-        return heardNanos;
+    long lastReceivedNanos() {
+        return lastReceivedNanos;
     }
 }

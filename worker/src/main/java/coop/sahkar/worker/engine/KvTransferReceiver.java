@@ -12,25 +12,25 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The side of a worker that takes the place of one that leaves: it asks that one for what it holds
- * of the session, and says {@code NeedFrom} when it has it. If that comes to nothing, or takes
- * longer than computing it would, it says {@code NeedFrom(0)} as any newcomer does.
+ * The receiving side of a KV cache transfer. A worker that replaces a leaving one requests the
+ * session's KV cache from it and sends {@code NeedFrom} once it has arrived. If the transfer fails
+ * or takes longer than recomputing would, it sends {@code NeedFrom(0)} like any new stage.
  */
 final class KvTransferReceiver {
-    /** Fewer positions are computed sooner than asked for. */
-    static final int LEAST_POSITIONS = 16;
+    /** Below this, recomputing is faster than a transfer. */
+    static final int MIN_POSITIONS = 16;
 
-    /** If nothing comes for this long, nothing will. */
-    static final long SILENCE_NANOS = TimeUnit.MILLISECONDS.toNanos(400);
+    /** A transfer that delivers nothing for this long is abandoned. */
+    static final long IDLE_TIMEOUT_NANOS = TimeUnit.MILLISECONDS.toNanos(400);
 
-    /** It may take this long, however soon it could be computed. */
-    static final long LEAST_NANOS = SILENCE_NANOS;
+    /** Lower bound of the transfer timeout, however fast recomputing would be. */
+    static final long MIN_TIMEOUT_NANOS = IDLE_TIMEOUT_NANOS;
 
-    /** And no longer than this. */
-    static final long MOST_NANOS = TimeUnit.SECONDS.toNanos(3);
+    /** Upper bound of the transfer timeout. */
+    static final long MAX_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(3);
 
-    /** Memory for what is on its way to one stage. */
-    static final long MOST_BYTES = 2L * Limits.MAX_KV_BYTES;
+    /** Memory limit for one stage's incoming transfers. */
+    static final long MAX_BYTES = 2L * Limits.MAX_KV_BYTES;
 
     private final EngineLimits limits;
     private final SessionTable table;
@@ -54,130 +54,136 @@ final class KvTransferReceiver {
         this.meter = meter;
     }
 
-    /** A renewed route has been opened here: says what is held, or asks for it first. */
-    void opened(StageSession session, Open open, long nowNanos) {
-        // A running state from elsewhere is not taken: nothing here could look at it first.
-        boolean takes = session.held() == 0 && !stage.recurrent();
-        RouteStage leaver = takes ? leaver(session, open) : null;
-        int most = Math.min(open.keep().positions(), session.ticket().maxPositions());
-        if (leaver == null || most < LEAST_POSITIONS) {
-            replay.report(session, nowNanos);
+    /**
+     * Handles a repaired route: reports the held positions upstream, after a transfer if one is
+     * possible.
+     */
+    void onReopened(StageSession session, Open open, long nowNanos) {
+        // Recurrent state is never accepted from a peer, because it cannot be validated.
+        boolean canReceive = session.held() == 0 && !stage.recurrent();
+        RouteStage predecessor = canReceive ? findPredecessor(session, open) : null;
+        int maxPositions =
+                Math.min(open.cachedPrefix().positions(), session.ticket().maxPositions());
+        if (predecessor == null || maxPositions < MIN_POSITIONS) {
+            replay.reportHeld(session, nowNanos);
             return;
         }
         boolean tail = session.downstream() == null;
-        IncomingKvTransfer arrival = new IncomingKvTransfer(leaver, most, tail, nowNanos);
-        session.awaits(arrival);
-        ask(session, arrival);
+        IncomingKvTransfer transfer =
+                new IncomingKvTransfer(predecessor, maxPositions, tail, nowNanos);
+        session.setIncomingTransfer(transfer);
+        requestChunk(session, transfer);
     }
 
-    /** The worker whose place this one has taken and that can be asked; null if there is none. */
-    private static @Nullable RouteStage leaver(StageSession session, Open open) {
-        SealedTicket sealed = open.before();
+    /** Returns the directly reachable worker that this one replaces; null if there is none. */
+    private static @Nullable RouteStage findPredecessor(StageSession session, Open open) {
+        SealedTicket sealed = open.previousTicket();
         if (sealed == null) {
             return null;
         }
-        Ticket before = sealed.ticket();
-        Ticket now = session.ticket();
+        Ticket previous = sealed.ticket();
+        Ticket current = session.ticket();
         RouteStage self = session.self();
-        boolean same =
-                before.session().equals(now.session())
-                        && before.modelId().equals(now.modelId())
-                        && before.epoch() < now.epoch()
+        boolean eligible =
+                previous.session().equals(current.session())
+                        && previous.modelId().equals(current.modelId())
+                        && previous.epoch() < current.epoch()
                         && !RelayEndpoint.relayed(self.endpoint());
-        return before.stages().stream()
-                .filter(place -> same && place.span().equals(self.span()))
-                .filter(place -> !RelayEndpoint.relayed(place.endpoint()))
-                .filter(place ->
-                        now.stages().stream().noneMatch(s -> s.workerId().equals(place.workerId())))
+        return previous.stages().stream()
+                .filter(candidate -> eligible && candidate.span().equals(self.span()))
+                .filter(candidate -> !RelayEndpoint.relayed(candidate.endpoint()))
+                .filter(candidate ->
+                        current.stages().stream()
+                                .noneMatch(s -> s.workerId().equals(candidate.workerId())))
                 .findFirst()
                 .orElse(null);
     }
 
-    private void ask(StageSession session, IncomingKvTransfer arrival) {
+    private void requestChunk(StageSession session, IncomingKvTransfer transfer) {
         outbox.send(
-                arrival.from(),
+                transfer.source(),
                 new KvRequest(
-                        arrival.from().workerId(),
+                        transfer.source().workerId(),
                         session.sealed(),
                         session.index(),
                         session.turn(),
-                        arrival.most(),
+                        transfer.maxPositions(),
                         stage.kvFormat(),
-                        arrival.received()));
+                        transfer.received()));
     }
 
-    /** A piece has come. */
-    void came(StageSession session, KvChunk part, long nowNanos) {
-        IncomingKvTransfer arrival = session.arrival();
-        if (arrival == null || !part.workerId().equals(arrival.from().workerId())) {
-            meter.dropped.incrementAndGet();
+    void onPart(StageSession session, KvChunk part, long nowNanos) {
+        IncomingKvTransfer transfer = session.incomingTransfer();
+        if (transfer == null || !part.workerId().equals(transfer.source().workerId())) {
+            meter.droppedMessages.incrementAndGet();
             return;
         }
-        switch (arrival.take(part, nowNanos)) {
-            case MORE -> {}
-            case PORTION -> ask(session, arrival);
-            case ALL -> restore(session, arrival, nowNanos);
-            case WRONG -> computeInstead(session, nowNanos);
+        switch (transfer.accept(part, nowNanos)) {
+            case IN_PROGRESS -> {}
+            case CHUNK_COMPLETE -> requestChunk(session, transfer);
+            case COMPLETE -> restore(session, transfer, nowNanos);
+            case INVALID -> fallBackToRecompute(session, nowNanos);
         }
-        if (taken() > MOST_BYTES) {
-            computeInstead(session, nowNanos);
+        if (bufferedBytes() > MAX_BYTES) {
+            fallBackToRecompute(session, nowNanos);
         }
     }
 
-    private long taken() {
+    private long bufferedBytes() {
         long bytes = 0;
         for (StageSession session : table.all()) {
-            IncomingKvTransfer arrival = session.arrival();
-            bytes += arrival == null ? 0 : arrival.received();
+            IncomingKvTransfer transfer = session.incomingTransfer();
+            bytes += transfer == null ? 0 : transfer.received();
         }
         return bytes;
     }
 
-    private void restore(StageSession session, IncomingKvTransfer arrival, long nowNanos) {
-        OffloadedKv adopted = stage.adopt(arrival.positions(), arrival.pieces());
+    private void restore(StageSession session, IncomingKvTransfer transfer, long nowNanos) {
+        OffloadedKv adopted = stage.importKv(transfer.positions(), transfer.pieces());
         if (adopted == null) {
-            computeInstead(session, nowNanos);
+            fallBackToRecompute(session, nowNanos);
             return;
         }
         try (adopted) {
-            if (!stage.unpark(adopted, session.kv().sequence())) {
-                computeInstead(session, nowNanos);
+            if (!stage.restore(adopted, session.kv().sequence())) {
+                fallBackToRecompute(session, nowNanos);
                 return;
             }
         }
-        session.moved(arrival.positions(), arrival.tokens());
-        meter.moved.incrementAndGet();
-        meter.rowsMoved.addAndGet(session.held());
-        replay.report(session, nowNanos);
+        session.adoptPositions(transfer.positions(), transfer.tokens());
+        meter.kvTransfers.incrementAndGet();
+        meter.rowsTransferred.addAndGet(session.held());
+        replay.reportHeld(session, nowNanos);
     }
 
-    /** A link to a worker is gone. */
-    void lost(StageSession session, String workerId, long nowNanos) {
-        IncomingKvTransfer arrival = session.arrival();
-        if (arrival != null && arrival.from().workerId().equals(workerId)) {
-            computeInstead(session, nowNanos);
+    void onPeerLost(StageSession session, String workerId, long nowNanos) {
+        IncomingKvTransfer transfer = session.incomingTransfer();
+        if (transfer != null && transfer.source().workerId().equals(workerId)) {
+            fallBackToRecompute(session, nowNanos);
         }
     }
 
-    /** The regular look. */
-    void look(StageSession session, long nowNanos) {
-        IncomingKvTransfer arrival = session.arrival();
-        if (arrival == null) {
+    /** Abandons a transfer that has timed out. */
+    void tick(StageSession session, long nowNanos) {
+        IncomingKvTransfer transfer = session.incomingTransfer();
+        if (transfer == null) {
             return;
         }
-        long computing = arrival.most() * meter.prefillRowNanos(MOST_NANOS / arrival.most());
-        long patience = Math.clamp(computing, LEAST_NANOS, MOST_NANOS);
-        if (nowNanos - arrival.heardNanos() > limits.stretch(SILENCE_NANOS)
-                || nowNanos - arrival.beganNanos() > limits.stretch(patience)) {
-            computeInstead(session, nowNanos);
+        long recomputeNanos =
+                transfer.maxPositions()
+                        * meter.prefillRowNanos(MAX_TIMEOUT_NANOS / transfer.maxPositions());
+        long timeoutNanos = Math.clamp(recomputeNanos, MIN_TIMEOUT_NANOS, MAX_TIMEOUT_NANOS);
+        if (nowNanos - transfer.lastReceivedNanos() > limits.scaleTimeout(IDLE_TIMEOUT_NANOS)
+                || nowNanos - transfer.startNanos() > limits.scaleTimeout(timeoutNanos)) {
+            fallBackToRecompute(session, nowNanos);
         }
     }
 
-    private void computeInstead(StageSession session, long nowNanos) {
-        if (session.arrival() != null) {
-            session.awaits(null);
-            meter.notMoved.incrementAndGet();
-            replay.report(session, nowNanos);
+    private void fallBackToRecompute(StageSession session, long nowNanos) {
+        if (session.incomingTransfer() != null) {
+            session.setIncomingTransfer(null);
+            meter.kvTransferFailures.incrementAndGet();
+            replay.reportHeld(session, nowNanos);
         }
     }
 }

@@ -9,116 +9,125 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The side of a worker that leaves: what a session held here goes to whoever takes the place in its
- * next route, as a coordinator signed it, and is freed then. Nobody waits for that: an heir that
- * gets nothing has it computed again.
+ * The sending side of a KV cache transfer. A leaving worker sends a session's KV cache to its
+ * successor in the next coordinator-signed route, then frees it. Best effort: a successor that
+ * receives nothing has the positions recomputed.
  */
 final class KvTransferSender {
-    /** How long it is kept for an heir that has not asked, or not asked again. */
-    static final int KEPT_MILLIS = 3_000;
+    /** How long the KV cache is retained for a successor's requests. */
+    static final int RETENTION_MILLIS = 3_000;
 
-    /** Memory that gifts of one stage take together, outside the cache. */
-    static final long MOST_BYTES = 2L * Limits.MAX_KV_BYTES;
+    /** Memory limit for one stage's outgoing transfers, outside the KV cache. */
+    static final long MAX_BYTES = 2L * Limits.MAX_KV_BYTES;
 
     private final EngineLimits limits;
     private final SessionTable table;
-    private final BatchScheduler batches;
+    private final BatchScheduler scheduler;
     private final Outbox outbox;
     private final Stage stage;
 
     KvTransferSender(
             SessionTable table,
-            BatchScheduler batches,
+            BatchScheduler scheduler,
             Outbox outbox,
             Stage stage,
             EngineLimits limits) {
         this.limits = limits;
         this.table = table;
-        this.batches = batches;
+        this.scheduler = scheduler;
         this.outbox = outbox;
         this.stage = stage;
     }
 
-    /** The session goes on elsewhere; what it holds is kept for a moment. */
-    void keep(StageSession session, long millis, long nowNanos) {
-        if (session.gift() == null) {
-            batches.forget(session);
+    /** Briefly retains the KV cache of a session that has moved to another worker. */
+    void retain(StageSession session, long millis, long nowNanos) {
+        if (session.outgoingTransfer() == null) {
+            scheduler.remove(session);
             // Recurrent state is never requested, so a longer timeout would only delay the leave.
-            long maxMillis = stage.recurrent() ? KEPT_MILLIS : limits.stretch(KEPT_MILLIS);
-            long most = TimeUnit.MILLISECONDS.toNanos(Math.min(millis, maxMillis));
-            session.give(new OutgoingKvTransfer(nowNanos + most));
+            long maxMillis =
+                    stage.recurrent() ? RETENTION_MILLIS : limits.scaleTimeout(RETENTION_MILLIS);
+            long retainNanos = TimeUnit.MILLISECONDS.toNanos(Math.min(millis, maxMillis));
+            session.startOutgoingTransfer(new OutgoingKvTransfer(nowNanos + retainNanos));
         }
     }
 
-    /** Somebody asks for a portion. */
-    void wanted(KvRequest wanted, long nowNanos) {
-        Ticket next = wanted.ticket().ticket();
-        RouteStage heir = next.stages().get(wanted.stage());
+    /** Handles a successor's request for the next chunk. */
+    void onRequest(KvRequest request, long nowNanos) {
+        Ticket next = request.ticket().ticket();
+        RouteStage successor = next.stages().get(request.stage());
         StageSession session = table.find(next.session());
-        if (session == null || !mayHave(session, next, heir, wanted)) {
-            refuse(heir, next, wanted);
+        if (session == null || !isAllowed(session, next, successor, request)) {
+            reject(successor, next, request);
             return;
         }
-        keep(session, limits.stretch(KEPT_MILLIS), nowNanos);
-        OffloadedKv kv = parked(session, wanted);
-        OutgoingKvTransfer gift = session.gift();
-        if (kv == null || gift == null || wanted.offset() < 0 || wanted.offset() >= kv.bytes()) {
-            refuse(heir, next, wanted);
+        retain(session, limits.scaleTimeout(RETENTION_MILLIS), nowNanos);
+        OffloadedKv kv = offload(session, request);
+        OutgoingKvTransfer transfer = session.outgoingTransfer();
+        if (kv == null
+                || transfer == null
+                || request.offset() < 0
+                || request.offset() >= kv.bytes()) {
+            reject(successor, next, request);
             remove(session);
             return;
         }
-        gift.want(heir, next.epoch(), wanted.offset());
-        send(session, gift);
+        transfer.request(successor, next.epoch(), request.offset());
+        send(session, transfer);
     }
 
-    /** The regular look at a session that was given away. */
-    void look(StageSession session, OutgoingKvTransfer gift, long nowNanos) {
-        if (gift.over(nowNanos)) {
+    /** Sends a pending chunk, or frees the session once the transfer has expired. */
+    void tick(StageSession session, OutgoingKvTransfer transfer, long nowNanos) {
+        if (transfer.isExpired(nowNanos)) {
             remove(session);
         } else {
-            send(session, gift);
+            send(session, transfer);
         }
     }
 
-    private void send(StageSession session, OutgoingKvTransfer gift) {
-        RouteStage heir = gift.heir();
-        OffloadedKv kv = session.kv().parked();
-        if (heir != null
+    private void send(StageSession session, OutgoingKvTransfer transfer) {
+        RouteStage successor = transfer.requester();
+        OffloadedKv kv = session.kv().offloaded();
+        if (successor != null
                 && kv != null
-                && !outbox.backedUp(heir)
-                && gift.send(session, kv, heir, outbox)) {
+                && !outbox.isBackedUp(successor)
+                && transfer.send(session, kv, successor, outbox)) {
             remove(session);
         }
     }
 
-    private boolean mayHave(StageSession session, Ticket next, RouteStage heir, KvRequest wanted) {
-        Ticket mine = session.ticket();
+    private boolean isAllowed(
+            StageSession session, Ticket next, RouteStage successor, KvRequest request) {
+        Ticket current = session.ticket();
         return session.generation() == null
-                && next.epoch() > mine.epoch()
-                && next.modelId().equals(mine.modelId())
-                && next.account().equals(mine.account())
-                && heir.span().equals(session.self().span())
-                && session.turn() == wanted.turn()
-                && stage.kvFormat().equals(wanted.format());
+                && next.epoch() > current.epoch()
+                && next.modelId().equals(current.modelId())
+                && next.account().equals(current.account())
+                && successor.span().equals(session.self().span())
+                && session.turn() == request.turn()
+                && stage.kvFormat().equals(request.format());
     }
 
-    /** What the session holds, outside the cache; null if there is nothing or too much. */
-    private @Nullable OffloadedKv parked(StageSession session, KvRequest wanted) {
-        if (!session.kv().isParked()) {
-            session.truncate(Math.min(session.held(), wanted.positions()));
-            long taken = table.all().stream().mapToLong(other -> other.kv().parkedBytes()).sum();
-            table.park(session, Math.min(Limits.MAX_KV_BYTES, MOST_BYTES - taken));
+    /**
+     * Returns the session's KV data, offloaded from the cache; null if it is empty or too large.
+     */
+    private @Nullable OffloadedKv offload(StageSession session, KvRequest request) {
+        if (!session.kv().isOffloaded()) {
+            session.truncate(Math.min(session.held(), request.positions()));
+            long usedBytes =
+                    table.all().stream().mapToLong(other -> other.kv().offloadedBytes()).sum();
+            table.offload(session, Math.min(Limits.MAX_KV_BYTES, MAX_BYTES - usedBytes));
         }
-        OffloadedKv kv = session.kv().parked();
-        return kv == null || kv.positions() > wanted.positions() ? null : kv;
+        OffloadedKv kv = session.kv().offloaded();
+        return kv == null || kv.positions() > request.positions() ? null : kv;
     }
 
-    private void refuse(RouteStage heir, Ticket next, KvRequest wanted) {
-        outbox.send(heir, KvChunk.none(next.session(), next.epoch(), wanted.leaver()));
+    private void reject(RouteStage successor, Ticket next, KvRequest request) {
+        outbox.send(
+                successor, KvChunk.none(next.session(), next.epoch(), request.leavingWorkerId()));
     }
 
     private void remove(StageSession session) {
-        batches.forget(session);
+        scheduler.remove(session);
         table.remove(session);
     }
 }

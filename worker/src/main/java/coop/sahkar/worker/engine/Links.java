@@ -4,49 +4,48 @@ import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.RouteStage;
 
 /**
- * The way out of a stage. Called by the engine's thread and must not block it.
+ * The outbound side of a stage. Called on the engine thread; implementations must not block.
  *
- * <p>Messages to one peer arrive in the order they were sent, or not at all: when a link breaks,
- * everything behind the break is lost and the engine is told by {@link StageInbox#peerLost}.
+ * <p>Messages to one peer arrive in order or not at all: when a link breaks, all later messages are
+ * lost and the engine is notified through {@link StageInbox#onPeerLost}.
  *
- * <p>Frames are given in F32 or as {@link #codec} says; the link rewrites what it has not
- * negotiated.
+ * <p>Frames are passed in F32 or in the codec returned by {@link #codec}. The link re-encodes
+ * frames that are not in the negotiated codec.
  */
 public interface Links {
-    /** Sends a message to a peer, dialling it first if need be. */
+    /** Sends a message to a peer, connecting first if necessary. */
     void send(RouteStage to, StageMessage message);
 
     /**
-     * In which codec frames travel to a peer now; F32 while that is not settled: nothing is lost
-     * then, whatever it comes to.
+     * Returns the codec negotiated with a peer. Until negotiation completes this is F32, which
+     * loses no precision whatever the outcome.
      */
     default HiddenCodec codec(RouteStage to) {
         return HiddenCodec.F32;
     }
 
-    /** Whether messages to a peer wait because the network takes no more. */
-    default boolean backedUp(RouteStage to) {
+    /** Returns true if messages to a peer are queued because of network backpressure. */
+    default boolean isCongested(RouteStage to) {
         return false;
     }
 
     /**
-     * Reads, on the caller's thread, what has come for a stage on links that are lent to it. An
-     * {@linkplain StageInbox#attentive attentive} stage calls this again and again instead of
-     * sleeping.
+     * Reads incoming messages for a stage on the caller's thread, from the links that it polls. A
+     * {@linkplain StageInbox#isPolling polling} stage calls this in a loop instead of sleeping.
      *
-     * @return whether something has come
+     * @return true if anything arrived
      */
     default boolean poll(StageInbox stage) {
         return false;
     }
 
     /**
-     * Goes through all that lies between two batches, for nobody, so that the next message finds it
-     * in the processor's caches. An attentive stage calls this while it has to wait anyway; it
-     * takes some tens of microseconds.
+     * Runs the code path between two batches on dummy data, so that it is in the CPU caches when
+     * the next message arrives. A polling stage calls this while it waits. Takes tens of
+     * microseconds.
      */
-    default void rehearse() {}
+    default void warmCpuCaches() {}
 
-    /** The stage polls no longer: links wake it as usual. */
-    default void rest(StageInbox stage) {}
+    /** Ends polling; the network thread delivers the stage's messages again. */
+    default void stopPolling(StageInbox stage) {}
 }

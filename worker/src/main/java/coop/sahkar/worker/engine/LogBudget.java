@@ -6,51 +6,51 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the boundary logs of one stage take of the worker's room. When it runs out, the fullest log
- * gives; those of sessions that rest give before those of sessions that run.
+ * Tracks one stage's share of the worker's boundary log memory. When it is exceeded, the largest
+ * log is evicted from first, and idle sessions before active ones.
  */
 final class LogBudget {
-    private static final Comparator<BoundaryLog> GIVES_LAST_TO_FIRST =
-            Comparator.comparing(BoundaryLog::rests).thenComparingLong(BoundaryLog::bytes);
+    private static final Comparator<BoundaryLog> EVICTION_PRIORITY =
+            Comparator.comparing(BoundaryLog::isIdle).thenComparingLong(BoundaryLog::bytes);
 
-    private final LogStorage room;
+    private final LogStorage storage;
     private final List<BoundaryLog> logs = new ArrayList<>();
     private long bytes;
 
-    LogBudget(LogStorage room) {
-        this.room = room;
+    LogBudget(LogStorage storage) {
+        this.storage = storage;
     }
 
-    void join(BoundaryLog log) {
+    void register(BoundaryLog log) {
         if (logs.isEmpty()) {
-            room.stageJoins();
+            storage.registerStage();
         }
         logs.add(log);
     }
 
-    void leave(BoundaryLog log) {
+    void unregister(BoundaryLog log) {
         if (logs.remove(log) && logs.isEmpty()) {
-            room.stageLeaves();
+            storage.unregisterStage();
         }
     }
 
-    /** A place on disk for one log; null where there is none. */
-    @Nullable LogFile file() {
-        return room.file();
+    /** Creates the spill file for one log; null if there is no disk. */
+    @Nullable LogFile newFile() {
+        return storage.newFile();
     }
 
-    /** Counts bytes a log has taken (or, negative, given back). */
-    void count(long change) {
-        bytes += change;
-        room.count(change);
+    /** Accounts for bytes that a log has added, or released if negative. */
+    void addBytes(long delta) {
+        bytes += delta;
+        storage.addBytes(delta);
     }
 
-    /** Evicts from memory until all fit again. */
-    void settle() {
-        while (room.crowded(bytes)) {
+    /** Evicts from memory until the stage is within its budget. */
+    void evictToFit() {
+        while (storage.isOverBudget(bytes)) {
             logs.stream()
                     .filter(log -> log.bytes() > 0)
-                    .max(GIVES_LAST_TO_FIRST)
+                    .max(EVICTION_PRIORITY)
                     .orElseThrow()
                     .evict();
         }

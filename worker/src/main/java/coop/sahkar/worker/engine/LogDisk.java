@@ -9,16 +9,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The disk behind all boundary logs of a worker: so many pages, and one thread that writes them. No
- * more than {@link #MOST_WAITING} pages wait for it; beside them only the closing of files, of
- * which each session has one at most.
+ * The disk space shared by a worker's boundary logs: a fixed number of pages and one writer thread.
+ * Its queue holds at most {@link #MAX_PENDING_WRITES} pages, plus at most one file close per
+ * session.
  *
- * <p>After the first failure nothing more is written until the worker starts again: what logs give
- * up from then on is asked for further up.
+ * <p>After the first failure nothing is written until the worker restarts; positions evicted from
+ * then on are requested from upstream stages.
  */
 final class LogDisk {
-    /** Pages that wait to be written: as much memory as that takes. */
-    static final int MOST_WAITING = 16;
+    /** Bounds the memory held by pages that wait to be written. */
+    static final int MAX_PENDING_WRITES = 16;
 
     private static final Logger LOG = LoggerFactory.getLogger(LogDisk.class);
 
@@ -26,7 +26,7 @@ final class LogDisk {
     private final Executor writer;
     private final int pageBytes;
     private final AtomicInteger freePages;
-    private final AtomicInteger waiting = new AtomicInteger();
+    private final AtomicInteger pendingWrites = new AtomicInteger();
     private final AtomicBoolean failed = new AtomicBoolean();
 
     LogDisk(PageFile.Factory files, Executor writer, int pageBytes, long capacityBytes) {
@@ -41,17 +41,16 @@ final class LogDisk {
         return pageBytes;
     }
 
-    PageFile file() throws IOException {
-        return files.make();
+    PageFile newFile() throws IOException {
+        return files.create();
     }
 
-    /** Takes room for a page; false when there is none. */
-    boolean takePage() {
+    /** Reserves one page; false if the disk is full. */
+    boolean tryAllocatePage() {
         return freePages.getAndUpdate(free -> Math.max(0, free - 1)) > 0;
     }
 
-    /** Gives the room of pages back. */
-    void givePages(int count) {
+    void releasePages(int count) {
         freePages.addAndGet(count);
     }
 
@@ -59,52 +58,51 @@ final class LogDisk {
         return freePages.get();
     }
 
-    /** Whether another page can be written now. */
-    boolean takes() {
-        return !failed.get() && waiting.get() < MOST_WAITING;
+    boolean canWrite() {
+        return !failed.get() && pendingWrites.get() < MAX_PENDING_WRITES;
     }
 
-    /** Has a page written; false when it will not be. */
-    boolean write(Runnable page) {
-        waiting.incrementAndGet();
-        boolean taken =
-                later(() -> {
+    /** Queues a page write; false if the writer rejects it. */
+    boolean write(Runnable task) {
+        pendingWrites.incrementAndGet();
+        boolean accepted =
+                trySubmit(() -> {
                     try {
-                        page.run();
+                        task.run();
                     } finally {
-                        waiting.decrementAndGet();
+                        pendingWrites.decrementAndGet();
                     }
                 });
-        if (!taken) {
-            waiting.decrementAndGet();
+        if (!accepted) {
+            pendingWrites.decrementAndGet();
         }
-        return taken;
+        return accepted;
     }
 
-    /** Has a file closed, behind whatever is still written to it. */
-    void close(Runnable file) {
-        if (!later(file)) {
-            file.run();
+    /** Queues a file close after the file's pending writes. */
+    void close(Runnable task) {
+        if (!trySubmit(task)) {
+            task.run();
         }
     }
 
-    /** The disk did not take rows, or does not give them back as they were. */
-    void failed(String why) {
+    /** Disables the disk after a failed write or a corrupt read. */
+    void markFailed(String reason) {
         if (failed.compareAndSet(false, true)) {
             LOG.warn(
                     "Hidden states are not kept on disk from here on: {}. Repairs of long sessions"
                             + " take longer. Make room in the worker's data folder and start it"
                             + " again.",
-                    why);
+                    reason);
         }
     }
 
-    private boolean later(Runnable task) {
+    private boolean trySubmit(Runnable task) {
         try {
             writer.execute(task);
             return true;
         } catch (RejectedExecutionException e) {
-            return false; // the worker closes
+            return false; // the worker is shutting down
         }
     }
 }

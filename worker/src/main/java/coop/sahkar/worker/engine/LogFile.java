@@ -11,10 +11,10 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The oldest positions of one boundary log, on disk: pages of consecutive positions, the oldest
- * given up first. Confined to the engine's thread, but for {@link #write} and {@link #delete},
- * which are the disk's thread's. A page whose place another has taken is written before it, because
- * that thread writes in order.
+ * The oldest positions of one boundary log, spilled to disk as pages of consecutive positions; the
+ * oldest page is discarded first. Confined to the engine's thread, except {@link #write} and {@link
+ * #delete}, which run on the disk's writer thread. Reusing a slot is safe because that thread
+ * writes in order.
  */
 final class LogFile {
     private final LogDisk disk;
@@ -23,7 +23,7 @@ final class LogFile {
 
     private boolean used;
 
-    /** Made by the disk's thread with the first page. */
+    /** Created by the writer thread with the first page. */
     private volatile @Nullable PageFile file;
 
     LogFile(LogDisk disk) {
@@ -34,32 +34,34 @@ final class LogFile {
         return disk.pageBytes();
     }
 
-    boolean empty() {
+    boolean isEmpty() {
         dropLost();
         return pages.isEmpty();
     }
 
-    /** The first position here; there is one. */
+    /** Returns the first position. The file must not be empty. */
     int start() {
         return pages.getFirst().firstPosition();
     }
 
-    /** Whether a frame that wanted a token ended with the last position here; there is one. */
+    /**
+     * True if the last position ends a frame that requested a token. The file must not be empty.
+     */
     boolean wantsToken() {
         return pages.getLast().wantsToken();
     }
 
-    /** How many of the last positions here were drafts of that frame. */
-    int drafts() {
-        return pages.getLast().drafts();
+    /** Returns how many of the last positions were draft tokens of that frame. */
+    int draftCount() {
+        return pages.getLast().draftCount();
     }
 
     /**
-     * Takes frames that follow what is here, of one codec and at most a page together. When they
-     * cannot be kept, nothing is: what is older is of no use without them.
+     * Appends consecutive frames of one codec that fit in one page. If they cannot be stored, the
+     * whole file is cleared, because older positions are useless after a gap.
      */
     void add(List<Frame> frames) {
-        if (!disk.takes() || !makeRoom()) {
+        if (!disk.canWrite() || !allocatePage()) {
             clear();
             return;
         }
@@ -72,31 +74,31 @@ final class LogFile {
         }
     }
 
-    /** Forgets the positions from {@code position} on. */
+    /** Discards the positions from {@code position} on. */
     void truncate(int position) {
         while (!pages.isEmpty() && pages.getLast().firstPosition() >= position) {
-            give(pages.removeLast());
+            release(pages.removeLast());
         }
         if (!pages.isEmpty()) {
             pages.getLast().truncate(position);
         }
     }
 
-    /** The pages that hold {@code position} and what comes behind, the oldest first. */
-    List<LogPage> from(int position) {
+    /** Returns the pages that hold {@code position} and later positions, oldest first. */
+    List<LogPage> pagesFrom(int position) {
         return pages.stream().filter(page -> page.endPosition() > position).toList();
     }
 
-    /** The positions of a page from {@code position} on; null when the disk has lost it. */
+    /** Reads a page from {@code position} on; null if the page is lost. */
     @Nullable Frame read(LogPage page, int position) {
-        ByteBuffer bytes = page.waiting();
+        ByteBuffer bytes = page.pendingBytes();
         if (bytes == null) {
             bytes = readBack(page);
         }
         return bytes == null ? null : page.frame(position, bytes);
     }
 
-    /** Gives everything back and deletes the file. */
+    /** Releases all pages and deletes the file. */
     void close() {
         clear();
         if (used) {
@@ -104,95 +106,95 @@ final class LogFile {
         }
     }
 
-    private boolean makeRoom() {
-        if (disk.takePage()) {
+    private boolean allocatePage() {
+        if (disk.tryAllocatePage()) {
             return true;
         }
         if (pages.isEmpty()) {
             return false;
         }
         LogPage oldest = pages.removeFirst();
-        oldest.drop();
+        oldest.discard();
         slots.clear(oldest.slot());
         return true;
     }
 
     private void clear() {
         while (!pages.isEmpty()) {
-            give(pages.removeLast());
+            release(pages.removeLast());
         }
     }
 
-    private void give(LogPage page) {
-        page.drop();
+    private void release(LogPage page) {
+        page.discard();
         slots.clear(page.slot());
-        disk.givePages(1);
+        disk.releasePages(1);
     }
 
-    /** Drops what the disk has lost, and all that is older. */
+    /** Drops lost pages and all older ones. */
     private void dropLost() {
         boolean lost = false;
         for (Iterator<LogPage> newest = pages.descendingIterator(); newest.hasNext(); ) {
             LogPage page = newest.next();
-            lost |= page.lost();
+            lost |= page.isLost();
             if (lost) {
                 newest.remove();
-                give(page);
+                release(page);
             }
         }
     }
 
     private @Nullable ByteBuffer readBack(LogPage page) {
         PageFile source = file;
-        if (page.lost() || source == null) {
+        if (page.isLost() || source == null) {
             return null;
         }
         try {
             ByteBuffer bytes = ByteBuffer.allocate(page.size());
-            source.read(bytes, place(page));
+            source.read(bytes, offsetOf(page));
             bytes.flip();
             if (page.matches(bytes)) {
                 return bytes.asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN);
             }
-            disk.failed("a page was read back changed");
+            disk.markFailed("a page was read back changed");
         } catch (IOException e) {
-            disk.failed(e.toString());
+            disk.markFailed(e.toString());
         }
-        page.lose();
+        page.markLost();
         return null;
     }
 
-    private long place(LogPage page) {
+    private long offsetOf(LogPage page) {
         return (long) page.slot() * disk.pageBytes();
     }
 
     private void write(LogPage page) {
-        ByteBuffer bytes = page.waiting();
+        ByteBuffer bytes = page.pendingBytes();
         if (bytes == null) {
-            return; // forgotten meanwhile
+            return; // discarded in the meantime
         }
         try {
             PageFile target = file;
             if (target == null) {
-                target = disk.file();
+                target = disk.newFile();
                 file = target;
             }
-            long sum = LogPage.checksum(bytes);
-            target.write(bytes, place(page));
-            page.written(sum);
+            long checksum = LogPage.checksum(bytes);
+            target.write(bytes, offsetOf(page));
+            page.markWritten(checksum);
         } catch (IOException e) {
-            page.lose();
-            disk.failed(e.toString());
+            page.markLost();
+            disk.markFailed(e.toString());
         }
     }
 
     private void delete() {
-        PageFile done = file;
-        if (done != null) {
+        PageFile openFile = file;
+        if (openFile != null) {
             try {
-                done.close();
+                openFile.close();
             } catch (IOException e) {
-                disk.failed(e.toString());
+                disk.markFailed(e.toString());
             }
         }
     }

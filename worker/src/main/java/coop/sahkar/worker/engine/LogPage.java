@@ -9,42 +9,42 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Consecutive positions that lie together on disk, or are about to. The bytes are kept here until
- * they are written; the engine's thread may read them all that time.
+ * Consecutive positions stored together on disk. The bytes stay in memory until they are written,
+ * and the engine's thread may read them meanwhile.
  */
 final class LogPage {
     private static final ByteBuffer NO_HIDDEN = ByteBuffer.allocate(0).asReadOnlyBuffer();
 
     private final Frame rows;
     private final int size;
-    private final BitSet wants = new BitSet();
-    private final int drafts;
+    private final BitSet tokenRequests = new BitSet();
+    private final int draftCount;
     private final int slot;
 
-    /** Positions from here on were forgotten. The engine's thread only. */
+    /** Positions from here on were truncated. Confined to the engine's thread. */
     private int end;
 
-    /** Of the bytes; set before they are given up. */
+    /** Checksum of the bytes; set before they are released from memory. */
     private long checksum;
 
-    private volatile @Nullable ByteBuffer waiting;
+    private volatile @Nullable ByteBuffer pendingBytes;
     private volatile boolean lost;
 
     /**
-     * Makes a page of frames that follow each other.
+     * Creates a page from consecutive frames.
      *
-     * @param slot its place in the file, in pages
+     * @param slot the page's index in the file
      */
     LogPage(List<Frame> frames, int slot) {
         Frame joined = FrameSlicer.join(frames, 0, false, 0);
         this.slot = slot;
         this.end = joined.endPosition();
-        this.drafts = frames.getLast().drafts();
+        this.draftCount = frames.getLast().drafts();
         this.size = joined.hidden().remaining();
-        this.waiting = joined.hidden();
+        this.pendingBytes = joined.hidden();
         this.rows = withHidden(joined, NO_HIDDEN);
         for (Frame frame : frames) {
-            wants.set(frame.endPosition() - joined.firstPosition(), frame.wantToken());
+            tokenRequests.set(frame.endPosition() - joined.firstPosition(), frame.wantToken());
         }
     }
 
@@ -60,62 +60,60 @@ final class LogPage {
         return end;
     }
 
-    /** Bytes of its hidden states, on disk too. */
+    /** Returns the size of the hidden states in bytes, both in memory and on disk. */
     int size() {
         return size;
     }
 
-    /** Whether a frame that wanted a token ended with the last position. */
+    /** True if the last position ends a frame that requested a token. */
     boolean wantsToken() {
-        return wants.get(end - firstPosition());
+        return tokenRequests.get(end - firstPosition());
     }
 
-    /** How many of the last positions were drafts; what was cut off ended with none. */
-    int drafts() {
-        return end == rows.endPosition() ? drafts : 0;
+    /** Returns how many of the last positions were draft tokens; 0 if the page was truncated. */
+    int draftCount() {
+        return end == rows.endPosition() ? draftCount : 0;
     }
 
-    /** Forgets the positions from {@code position} on, which is behind the first. */
+    /** Discards the positions from {@code position} on, which must be after the first. */
     void truncate(int position) {
         end = Math.min(end, position);
     }
 
-    /** What is not written yet; null when it is, or needs not be any more. */
-    @Nullable ByteBuffer waiting() {
-        ByteBuffer bytes = waiting;
+    /** Returns the unwritten bytes; null once they are written or discarded. */
+    @Nullable ByteBuffer pendingBytes() {
+        ByteBuffer bytes = pendingBytes;
         return bytes == null ? null : bytes.duplicate().order(ByteOrder.LITTLE_ENDIAN);
     }
 
-    /** The bytes are on disk. */
-    void written(long sum) {
+    void markWritten(long sum) {
         checksum = sum;
-        waiting = null;
+        pendingBytes = null;
     }
 
-    /** Nobody needs it any more. */
-    void drop() {
-        waiting = null;
+    void discard() {
+        pendingBytes = null;
     }
 
-    /** The disk did not take it, or does not give it back. */
-    void lose() {
+    /** Records that writing or reading the page failed. */
+    void markLost() {
         lost = true;
-        waiting = null;
+        pendingBytes = null;
     }
 
-    boolean lost() {
+    boolean isLost() {
         return lost;
     }
 
-    /** Whether these are the bytes that were written. */
+    /** True if the bytes match the checksum of what was written. */
     boolean matches(ByteBuffer bytes) {
         return checksum(bytes) == checksum;
     }
 
-    /** Its positions from {@code position} on; {@code hidden} are those of the whole page. */
+    /** Returns the rows from {@code position} on, given the hidden states of the whole page. */
     Frame frame(int position, ByteBuffer hidden) {
         Frame whole = withHidden(rows, hidden);
-        return FrameSlicer.rows(whole, Math.max(position, firstPosition()), end);
+        return FrameSlicer.slice(whole, Math.max(position, firstPosition()), end);
     }
 
     static long checksum(ByteBuffer bytes) {

@@ -12,22 +12,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The room that all boundary logs of one worker share: so much memory and, behind it, so much disk.
+ * The memory and spill disk shared by all boundary logs of one worker.
  *
- * <p>Stages that have sessions share the memory evenly. What one of them held before another came
- * it gives up as it goes on; until then the other makes do with what is left.
+ * <p>Stages with sessions share the memory evenly. When another stage registers, existing stages
+ * shrink to their share as they append; until then the new stage uses what is left.
  */
 public final class LogStorage implements AutoCloseable {
-    /**
-     * The logs lie on a heap that should stay below 60 MB; pages on their way to disk take 4 MB
-     * more.
-     */
+    /** Sized for a heap that should stay below 60 MB; pending page writes take another 4 MB. */
     public static final long MEMORY_BYTES = 14L << 20;
 
-    /** One write to the disk. A row of the widest model fits. */
+    /** Size of one disk write; large enough for a row of the widest model. */
     private static final int PAGE_BYTES = 256 * 1024;
 
-    private static final long CLOSE_MILLIS = 2_000;
+    private static final long CLOSE_TIMEOUT_MILLIS = 2_000;
     private static final Logger LOG = LoggerFactory.getLogger(LogStorage.class);
 
     private final long memoryBytes;
@@ -42,21 +39,21 @@ public final class LogStorage implements AutoCloseable {
         this.writer = writer;
     }
 
-    /** Memory alone. */
+    /** Creates storage without a disk. */
     public static LogStorage inMemory(long memoryBytes) {
         return new LogStorage(memoryBytes, null, null);
     }
 
-    /** Memory, and behind it a disk. */
-    static LogStorage over(long memoryBytes, LogDisk disk) {
+    /** Creates storage that spills to the given disk. */
+    static LogStorage withDisk(long memoryBytes, LogDisk disk) {
         return new LogStorage(memoryBytes, disk, null);
     }
 
     /**
-     * Memory, and behind it files in a folder that belongs to it alone: what is found there is
-     * deleted. Without such a folder it does with memory, and says so in the log.
+     * Creates storage that spills to a dedicated directory, deleting leftover files there. Logs a
+     * warning and uses only memory if the directory is unusable.
      *
-     * @param diskBytes of all files together; 0 for memory alone
+     * @param diskBytes limit for all files together; 0 for memory only
      */
     public static LogStorage open(Path directory, long memoryBytes, long diskBytes) {
         try {
@@ -73,42 +70,42 @@ public final class LogStorage implements AutoCloseable {
         ExecutorService writer =
                 Executors.newSingleThreadExecutor(
                         Thread.ofPlatform().daemon().name("log-writer").factory());
-        PageFile.Factory files = () -> PrivateFile.make(directory);
+        PageFile.Factory files = () -> PrivateFile.create(directory);
         return new LogStorage(
                 memoryBytes, new LogDisk(files, writer, PAGE_BYTES, diskBytes), writer);
     }
 
-    /** Of all logs together, as of now. */
+    /** Returns the memory currently used by all logs. */
     long usedBytes() {
         return used.get();
     }
 
-    void count(long change) {
-        used.addAndGet(change);
+    void addBytes(long delta) {
+        used.addAndGet(delta);
     }
 
-    /** A stage has its first log. */
-    void stageJoins() {
+    /** Called when a stage opens its first log. */
+    void registerStage() {
         stages.incrementAndGet();
     }
 
-    /** A stage has no log any more. */
-    void stageLeaves() {
+    /** Called when a stage closes its last log. */
+    void unregisterStage() {
         stages.decrementAndGet();
     }
 
-    /** Whether a stage whose logs hold so much has to give some of it up. */
-    boolean crowded(long bytes) {
+    /** True if a stage whose logs hold this many bytes must evict. */
+    boolean isOverBudget(long bytes) {
         long share = memoryBytes / Math.max(1, stages.get());
         return bytes > 0 && (bytes > share || used.get() > memoryBytes);
     }
 
-    /** A place on disk for one log; null where there is none. */
-    @Nullable LogFile file() {
+    /** Creates the spill file for one log; null if there is no disk. */
+    @Nullable LogFile newFile() {
         return disk == null ? null : new LogFile(disk);
     }
 
-    /** Ends the writing; whoever has logs has closed them. */
+    /** Stops the writer thread. All logs must already be closed. */
     @Override
     public void close() {
         if (writer == null) {
@@ -116,8 +113,8 @@ public final class LogStorage implements AutoCloseable {
         }
         writer.shutdown();
         try {
-            if (!writer.awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
-                LOG.warn("the disk still writes after {} ms", CLOSE_MILLIS);
+            if (!writer.awaitTermination(CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)) {
+                LOG.warn("the disk still writes after {} ms", CLOSE_TIMEOUT_MILLIS);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -6,23 +6,26 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.IntStream;
 
-/** Which workers that a session needs were lost on its route: neighbours and head at most. */
+/**
+ * The workers that a session's stage depends on and has lost: at most its neighbours and the head.
+ */
 final class LostPeers {
     private final Set<String> workers = new TreeSet<>();
     private long firstNanos;
 
-    /** Whether a stage of a route needs a worker: its neighbours, the head, and the head's tail. */
-    static boolean matters(Ticket route, int stage, String workerId) {
+    /** True if the worker is the stage's neighbour, the head or, for the head itself, the tail. */
+    static boolean dependsOn(Ticket route, int stage, String workerId) {
         RouteStage farEnd = stage == 0 ? route.tail() : route.head();
         int from = Math.max(0, stage - 1);
         int end = Math.min(route.stages().size(), stage + 2);
         return farEnd.workerId().equals(workerId)
                 || IntStream.range(from, end)
-                        .filter(near -> near != stage)
-                        .anyMatch(near -> route.stages().get(near).workerId().equals(workerId));
+                        .filter(neighbour -> neighbour != stage)
+                        .anyMatch(neighbour ->
+                                route.stages().get(neighbour).workerId().equals(workerId));
     }
 
-    /** Whether that one was not lost before. */
+    /** Records a loss; false if it was already known. */
     boolean add(String workerId, long nowNanos) {
         if (workers.isEmpty()) {
             firstNanos = nowNanos;
@@ -30,12 +33,12 @@ final class LostPeers {
         return workers.add(workerId);
     }
 
-    /** Whether the first was lost longer ago than that. */
+    /** True if the first loss was more than {@code nanos} ago. */
     boolean olderThan(long nowNanos, long nanos) {
         return !workers.isEmpty() && nowNanos - firstNanos > nanos;
     }
 
-    /** The session goes another way. */
+    /** Clears the losses when the session moves to a new route. */
     void clear() {
         workers.clear();
     }

@@ -8,61 +8,61 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What many threads say to one engine. Bounded in messages and in rows: work that is offered when
- * it is full is refused. Word that frees something (a cancellation, a lost peer, the end) always
- * gets in.
+ * An engine's multi-producer, single-consumer queue. Bounded in messages and rows: work offered to
+ * a full mailbox is rejected. Events that free resources (cancellation, peer loss, stop) are always
+ * accepted.
  */
 final class Mailbox {
     private final ReentrantLock lock = new ReentrantLock();
-    private final Condition filled = lock.newCondition();
-    private final ArrayDeque<EngineEvent> waiting = new ArrayDeque<>();
-    private final int mostMessages;
-    private final int mostRows;
+    private final Condition notEmpty = lock.newCondition();
+    private final ArrayDeque<EngineEvent> queue = new ArrayDeque<>();
+    private final int maxMessages;
+    private final int maxRows;
     private int rows;
     private int backlogRows;
     private boolean closed;
     private volatile boolean empty = true;
 
-    Mailbox(int mostMessages, int mostRows) {
-        this.mostMessages = mostMessages;
-        this.mostRows = mostRows;
+    Mailbox(int maxMessages, int maxRows) {
+        this.maxMessages = maxMessages;
+        this.maxRows = maxRows;
     }
 
-    /** What became of something that was put in. */
+    /** The result of {@link #offer}. */
     enum OfferResult {
-        /** It lies in the mailbox. */
-        TAKEN,
-        /** There is no room now. */
+        /** The event was queued. */
+        ACCEPTED,
+        /** The mailbox is currently full. */
         FULL,
-        /** Nobody reads any more. */
+        /** The engine has stopped. */
         CLOSED
     }
 
-    /** Puts work in, if there is room for it. Into an empty mailbox everything goes. */
-    OfferResult offer(EngineEvent inbound) {
-        int more = rowsOf(inbound);
+    /** Queues work if there is capacity. An empty mailbox accepts an event of any size. */
+    OfferResult offer(EngineEvent event) {
+        int eventRows = rowsOf(event);
         lock.lock();
         try {
             if (closed) {
                 return OfferResult.CLOSED;
             }
-            boolean tooManyRows = more > 0 && rows + backlogRows > 0 && roomFor() < more;
-            if (waiting.size() >= mostMessages || tooManyRows) {
+            boolean tooManyRows = eventRows > 0 && rows + backlogRows > 0 && freeRows() < eventRows;
+            if (queue.size() >= maxMessages || tooManyRows) {
                 return OfferResult.FULL;
             }
-            add(inbound, more);
-            return OfferResult.TAKEN;
+            add(event, eventRows);
+            return OfferResult.ACCEPTED;
         } finally {
             lock.unlock();
         }
     }
 
-    /** Puts in what must not be refused. */
-    void put(EngineEvent inbound) {
+    /** Queues an event regardless of capacity. */
+    void put(EngineEvent event) {
         lock.lock();
         try {
             if (!closed) {
-                add(inbound, rowsOf(inbound));
+                add(event, rowsOf(event));
             }
         } finally {
             lock.unlock();
@@ -70,18 +70,18 @@ final class Mailbox {
     }
 
     /**
-     * Takes everything that waits; if nothing does, waits for it first.
+     * Removes all queued events, waiting first if there are none.
      *
-     * @param backlog rows the engine has taken out before and not computed
-     * @param waitNanos how long to wait at most; 0 is not at all
+     * @param backlog rows that the engine took earlier and has not computed yet
+     * @param waitNanos maximum wait; 0 for none
      */
     List<EngineEvent> take(int backlog, long waitNanos) throws InterruptedException {
         lock.lock();
         try {
             backlogRows = backlog;
-            long left = waitNanos;
-            while (waiting.isEmpty() && left > 0) {
-                left = filled.awaitNanos(left);
+            long remainingNanos = waitNanos;
+            while (queue.isEmpty() && remainingNanos > 0) {
+                remainingNanos = notEmpty.awaitNanos(remainingNanos);
             }
             return takeAll();
         } finally {
@@ -89,50 +89,50 @@ final class Mailbox {
         }
     }
 
-    /** Sleeps for so long, or until something waits. */
-    void sleep(long nanos) {
+    /** Blocks until an event is queued or the time has elapsed. */
+    void awaitMessage(long nanos) {
         lock.lock();
         try {
-            long left = nanos;
-            while (waiting.isEmpty() && left > 0) {
-                left = filled.awaitNanos(left);
+            long remainingNanos = nanos;
+            while (queue.isEmpty() && remainingNanos > 0) {
+                remainingNanos = notEmpty.awaitNanos(remainingNanos);
             }
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt(); // whoever waits next hears of it
+            Thread.currentThread().interrupt(); // the next blocking call sees it
         } finally {
             lock.unlock();
         }
     }
 
-    /** Whether nothing waits; costs nothing to ask. */
-    boolean empty() {
+    /** True if nothing is queued; lock-free. */
+    boolean isEmpty() {
         return empty;
     }
 
-    /** What waits, if it is one thing only; it stays. */
-    @Nullable EngineEvent only() {
+    /** Returns the queued event without removing it; null unless there is exactly one. */
+    @Nullable EngineEvent peekIfOnly() {
         lock.lock();
         try {
-            return waiting.size() == 1 ? waiting.peekFirst() : null;
+            return queue.size() == 1 ? queue.peekFirst() : null;
         } finally {
             lock.unlock();
         }
     }
 
-    /** Takes the first thing that waits, to be computed at once; there is one. */
+    /** Removes the first event, for immediate computation. The mailbox must not be empty. */
     EngineEvent takeFirst() {
         lock.lock();
         try {
-            EngineEvent first = waiting.removeFirst();
+            EngineEvent first = queue.removeFirst();
             rows -= rowsOf(first);
-            empty = waiting.isEmpty();
+            empty = queue.isEmpty();
             return first;
         } finally {
             lock.unlock();
         }
     }
 
-    /** Refuses everything from here on and hands out what still waits. */
+    /** Rejects all further events and returns those still queued. */
     List<EngineEvent> close() {
         lock.lock();
         try {
@@ -144,7 +144,7 @@ final class Mailbox {
         }
     }
 
-    /** Rows that wait, here and behind. */
+    /** Returns the rows waiting in the mailbox and in the engine's backlog. */
     int queuedRows() {
         lock.lock();
         try {
@@ -154,28 +154,28 @@ final class Mailbox {
         }
     }
 
-    private int roomFor() {
-        return mostRows - rows - backlogRows;
+    private int freeRows() {
+        return maxRows - rows - backlogRows;
     }
 
-    private void add(EngineEvent inbound, int more) {
-        waiting.addLast(inbound);
-        rows += more;
+    private void add(EngineEvent event, int eventRows) {
+        queue.addLast(event);
+        rows += eventRows;
         empty = false;
-        filled.signal();
+        notEmpty.signal();
     }
 
     private List<EngineEvent> takeAll() {
-        List<EngineEvent> all = new ArrayList<>(waiting);
-        waiting.clear();
+        List<EngineEvent> all = new ArrayList<>(queue);
+        queue.clear();
         empty = true;
         backlogRows += rows;
         rows = 0;
         return all;
     }
 
-    private static int rowsOf(EngineEvent inbound) {
-        if (inbound instanceof EngineEvent.FromPeer(StageMessage.Frames(var frames), long _)) {
+    private static int rowsOf(EngineEvent event) {
+        if (event instanceof EngineEvent.FromPeer(StageMessage.Frames(var frames), long _)) {
             return frames.stream().mapToInt(frame -> frame.tokens().length).sum();
         }
         return 0;

@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * too: runs of spaces, HTML tags, and words that were added to a vocabulary.
  */
 public final class Markers {
-    /** The id of a text that is no marker. */
+    /** The id returned for text that is not a marker. */
     public static final int ABSENT = -1;
 
     public static final Markers NONE = new Markers(List.of());

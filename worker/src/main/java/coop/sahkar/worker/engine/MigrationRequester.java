@@ -5,48 +5,47 @@ import coop.sahkar.worker.head.HeadGeneration;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A stage that is about to leave asks those who lead its sessions to lead them elsewhere: the heads
- * of routes that it is a part of, and the readers of what it is the head of. It asks again until
- * they have gone, for there may be nowhere to go yet.
+ * Requests that a leaving stage's sessions be moved elsewhere: it asks the head of each route, or
+ * the client if this stage is the head. Requests repeat until the sessions are gone, because there
+ * may be no spare worker yet.
  */
 final class MigrationRequester {
-    /** Pause between two requests. */
-    static final long AGAIN_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+    static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
     private final SessionTable table;
     private final Outbox outbox;
-    private final GenerationManager heads;
+    private final GenerationManager generations;
     private boolean leaving;
-    private long askedNanos;
+    private long lastRequestNanos;
 
-    MigrationRequester(SessionTable table, Outbox outbox, GenerationManager heads) {
+    MigrationRequester(SessionTable table, Outbox outbox, GenerationManager generations) {
         this.table = table;
         this.outbox = outbox;
-        this.heads = heads;
+        this.generations = generations;
     }
 
-    /** The stage is about to leave. */
-    void begin(long nowNanos) {
+    /** Marks the stage as leaving and sends the first requests. */
+    void start(long nowNanos) {
         leaving = true;
-        ask(nowNanos);
+        requestMigration(nowNanos);
     }
 
-    /** The regular look. */
-    void look(long nowNanos) {
-        if (leaving && nowNanos - askedNanos >= AGAIN_NANOS) {
-            ask(nowNanos);
+    /** Resends the migration requests when they are due. */
+    void tick(long nowNanos) {
+        if (leaving && nowNanos - lastRequestNanos >= RETRY_NANOS) {
+            requestMigration(nowNanos);
         }
     }
 
-    private void ask(long nowNanos) {
-        askedNanos = nowNanos;
+    private void requestMigration(long nowNanos) {
+        lastRequestNanos = nowNanos;
         for (StageSession session : table.all()) {
             if (session.generation() != null) {
-                heads.tell(session, HeadGeneration::leaves);
-            } else if (session.gift() == null) {
+                generations.withGeneration(session, HeadGeneration::onHeadLeaving);
+            } else if (session.outgoingTransfer() == null) {
                 String self = session.self().workerId();
-                Leaving word = new Leaving(session.id(), session.epoch(), self);
-                outbox.send(session.ticket().head(), word);
+                Leaving message = new Leaving(session.id(), session.epoch(), self);
+                outbox.send(session.ticket().head(), message);
             }
         }
     }

@@ -3,20 +3,20 @@ package coop.sahkar.worker.engine;
 import java.nio.ByteBuffer;
 
 /**
- * The KV of one sequence outside the cache, in memory of its own. Belongs to the stage that made it
- * and to that stage's thread.
+ * The KV state of one sequence, moved out of the KV cache into separate memory. Owned by the stage
+ * that created it and confined to that stage's thread.
  */
 public interface OffloadedKv extends AutoCloseable {
-    /** Positions, from 0. */
+    /** Returns the number of positions, starting at position 0. */
     int positions();
 
-    /** Memory it takes. */
+    /** Returns the size in bytes. */
     long bytes();
 
-    /** A copy of a piece of it, as the stage writes it; within {@link #bytes}. */
-    ByteBuffer piece(long offset, int length);
+    /** Copies a range of the serialized state. The range must lie within {@link #bytes}. */
+    ByteBuffer read(long offset, int length);
 
-    /** Frees that memory. */
+    /** Frees the memory. */
     @Override
     void close();
 }

@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Gathers what one batch made for each peer, so that it goes as one message and is one batch there.
+ * Collects a batch's outputs per peer, so that they travel as one message and form one batch there.
  */
 final class Outbox {
     private final Links links;
@@ -23,14 +23,17 @@ final class Outbox {
         this.links = links;
     }
 
-    /** A frame in F32 as it is to travel, so that it is kept in the bits that the peer sees. */
-    Frame travelling(RouteStage to, Frame frame) {
+    /**
+     * Encodes an F32 frame in the link's codec, so that the boundary log keeps the bits the peer
+     * receives.
+     */
+    Frame encode(RouteStage to, Frame frame) {
         return frame.encodedFor(links.codec(to));
     }
 
-    /** Whether messages to a peer wait because the network takes no more. */
-    boolean backedUp(RouteStage to) {
-        return links.backedUp(to);
+    /** True if messages to a peer are queued because of network backpressure. */
+    boolean isBackedUp(RouteStage to) {
+        return links.isCongested(to);
     }
 
     void add(RouteStage to, Frame frame) {
@@ -41,14 +44,14 @@ final class Outbox {
         tokens.computeIfAbsent(head, _ -> new ArrayList<>()).add(token);
     }
 
-    /** Sends a message by itself, behind nothing. */
+    /** Sends a message immediately, bypassing the collected outputs. */
     void send(RouteStage to, StageMessage message) {
         links.send(to, message);
     }
 
-    /** Sends all that was added, in as few messages as their bound allows. */
+    /** Sends all collected outputs in as few messages as the size limit allows. */
     void flush() {
-        tokens.forEach((head, chosen) -> links.send(head, new Tokens(chosen)));
+        tokens.forEach((head, sampled) -> links.send(head, new Tokens(sampled)));
         tokens.clear();
         frames.forEach(this::sendFrames);
         frames.clear();
@@ -58,13 +61,13 @@ final class Outbox {
         int from = 0;
         long bytes = 0;
         for (int i = 0; i < all.size(); i++) {
-            int more = all.get(i).hidden().remaining();
-            if (bytes + more > Limits.MAX_FRAME_BYTES && i > from) {
+            int frameBytes = all.get(i).hidden().remaining();
+            if (bytes + frameBytes > Limits.MAX_FRAME_BYTES && i > from) {
                 links.send(to, new Frames(all.subList(from, i)));
                 from = i;
                 bytes = 0;
             }
-            bytes += more;
+            bytes += frameBytes;
         }
         links.send(to, new Frames(all.subList(from, all.size())));
     }

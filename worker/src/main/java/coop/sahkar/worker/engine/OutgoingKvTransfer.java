@@ -4,65 +4,65 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.engine.StageMessage.KvChunk;
 import org.jspecify.annotations.Nullable;
 
-/** What a session that has gone elsewhere leaves to the worker that takes the place. */
+/** The transfer of a migrated session's KV cache to the worker that replaces this one. */
 final class OutgoingKvTransfer {
-    /** Bytes that are sent at once; the heir asks for the next when it has these. */
-    static final long PORTION_BYTES = 4L << 20;
+    /** Bytes sent per request; the successor requests the next chunk after receiving them. */
+    static final long CHUNK_BYTES = 4L << 20;
 
-    /** Bytes of one piece. */
+    /** Bytes per message. */
     static final int PIECE_BYTES = 1 << 20;
 
-    private static final long NOTHING_WANTED = -1;
+    private static final long NO_REQUEST = -1;
 
-    private final long untilNanos;
-    private @Nullable RouteStage to;
+    private final long expiresAtNanos;
+    private @Nullable RouteStage recipient;
     private int epoch;
-    private long wanted = NOTHING_WANTED;
+    private long requestedOffset = NO_REQUEST;
 
-    /** Kept until then; nobody has asked for it yet. */
-    OutgoingKvTransfer(long untilNanos) {
-        this.untilNanos = untilNanos;
+    /** Creates a transfer that has not been requested yet. */
+    OutgoingKvTransfer(long expiresAtNanos) {
+        this.expiresAtNanos = expiresAtNanos;
     }
 
-    boolean over(long nowNanos) {
-        return nowNanos - untilNanos > 0;
+    boolean isExpired(long nowNanos) {
+        return nowNanos - expiresAtNanos > 0;
     }
 
-    /** The portion from {@code offset} on is wanted, on the route of that epoch. */
-    void want(RouteStage heir, int newEpoch, long offset) {
-        to = heir;
+    /** Records a request for the chunk at {@code offset}, on the route with the given epoch. */
+    void request(RouteStage successor, int newEpoch, long offset) {
+        recipient = successor;
         epoch = newEpoch;
-        wanted = offset;
+        requestedOffset = offset;
     }
 
-    /** Who wants a portion now; null if nobody does. */
-    @Nullable RouteStage heir() {
-        return wanted == NOTHING_WANTED ? null : to;
+    /** Returns the stage with a pending request; null if there is none. */
+    @Nullable RouteStage requester() {
+        return requestedOffset == NO_REQUEST ? null : recipient;
     }
 
     /**
-     * Sends the portion that is wanted.
+     * Sends the requested chunk.
      *
-     * @return whether it was the last
+     * @return true if it was the last one
      */
-    boolean send(StageSession session, OffloadedKv kv, RouteStage heir, Outbox outbox) {
-        long end = Math.min(kv.bytes(), wanted + PORTION_BYTES);
-        for (long at = wanted; at < end; at += PIECE_BYTES) {
-            int length = (int) Math.min(PIECE_BYTES, end - at);
-            int[] tokens = at == 0 ? session.tokens(kv.positions()) : new int[0];
+    boolean send(StageSession session, OffloadedKv kv, RouteStage successor, Outbox outbox) {
+        long end = Math.min(kv.bytes(), requestedOffset + CHUNK_BYTES);
+        for (long offset = requestedOffset; offset < end; offset += PIECE_BYTES) {
+            int length = (int) Math.min(PIECE_BYTES, end - offset);
+            int[] tokens = offset == 0 ? session.tokens(kv.positions()) : new int[0];
             outbox.send(
-                    heir,
+                    successor,
                     new KvChunk(
                             session.id(),
                             epoch,
                             session.self().workerId(),
                             kv.positions(),
                             kv.bytes(),
-                            at,
+                            offset,
                             tokens,
-                            kv.piece(at, length)));
+                            kv.read(offset, length)));
         }
-        wanted = NOTHING_WANTED;
+        requestedOffset = NO_REQUEST;
         return end == kv.bytes();
     }
 }

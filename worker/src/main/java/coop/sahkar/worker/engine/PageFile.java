@@ -3,24 +3,27 @@ package coop.sahkar.worker.engine;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 
-/** Where the pages of one log lie. One thread writes, another reads what is written. */
+/**
+ * The file that holds one boundary log's pages. One thread writes while another reads written
+ * pages.
+ */
 interface PageFile {
     /** Writes all of {@code bytes}. */
-    void write(ByteBuffer bytes, long at) throws IOException;
+    void write(ByteBuffer bytes, long offset) throws IOException;
 
     /**
      * Fills {@code into}.
      *
-     * @throws IOException also when less is there
+     * @throws IOException on an I/O error or if the file is too short
      */
-    void read(ByteBuffer into, long at) throws IOException;
+    void read(ByteBuffer into, long offset) throws IOException;
 
-    /** Deletes it. */
+    /** Closes and deletes the file. */
     void close() throws IOException;
 
-    /** Makes files. */
+    /** Creates page files. */
     @FunctionalInterface
     interface Factory {
-        PageFile make() throws IOException;
+        PageFile create() throws IOException;
     }
 }

@@ -8,43 +8,43 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The sessions of one stage whose generation is over and whose KV is kept, for a chat's next turn;
- * in the order in which they came to rest. Bounded in number, in memory, in cells and in time.
+ * One stage's prefix cache: finished sessions whose KV data is kept for a chat's next turn, oldest
+ * first. Bounded in count, memory, KV cells and time.
  *
- * <p>llama.cpp pays for each cell in use with every token it computes, whosesoever the cell is. So
- * a session that rests leaves the cache, where it would slow the others; one that is too large for
- * that stays, and few may.
+ * <p>llama.cpp's cost per token grows with every cell in use, whichever sequence owns it. So a
+ * cached session is offloaded from the KV cache, where it would slow the others; only a few that
+ * are too large to offload stay resident.
  */
 final class PrefixCache {
-    /** Sessions that rest in one stage. */
-    static final int MOST = 64;
+    /** Maximum cached sessions per stage. */
+    static final int MAX_SESSIONS = 64;
 
     /**
-     * Memory for what they hold outside the cache where the worker has none to spare. It comes on
-     * top of what a shard is reckoned with, as the worker's heap does.
+     * Memory for offloaded sessions when the worker has none to spare. Like the heap, it is not
+     * part of a shard's memory estimate.
      */
-    static final long LEAST_BYTES = 32L << 20;
+    static final long MIN_BYTES = 32L << 20;
 
-    /** The KV cells that several of them may fill are all cells divided by this. */
+    /** Several resident sessions may together fill the KV cells divided by this. */
     static final int CELLS_DIVISOR = 16;
 
-    /** The same for one alone: a long chat gains most from its next turn. */
-    static final int LONE_CELLS_DIVISOR = 2;
+    /** The divisor for a single resident session: a long chat gains the most from caching. */
+    static final int SINGLE_CELLS_DIVISOR = 2;
 
-    /** No session rests for longer, whatever its head asks for. */
-    static final int MOST_MILLIS = 600_000;
+    /** Caps the time to live that a head requests. */
+    static final int MAX_TTL_MILLIS = 600_000;
 
     private final Map<SessionId, StageSession> sessions = new LinkedHashMap<>();
-    private long mostBytes = LEAST_BYTES;
+    private long maxBytes = MIN_BYTES;
 
-    /** Memory for what they hold outside the cache, now. */
-    long mostBytes() {
-        return mostBytes;
+    /** Returns the current memory limit for offloaded sessions. */
+    long maxBytes() {
+        return maxBytes;
     }
 
-    /** Lent memory that no shard needs may be theirs as long as that is so. */
-    void spare(long bytes) {
-        mostBytes = Math.max(LEAST_BYTES, bytes);
+    /** Lets the cache use lent memory for as long as no shard needs it. */
+    void setSpareBytes(long bytes) {
+        maxBytes = Math.max(MIN_BYTES, bytes);
     }
 
     @Nullable StageSession find(SessionId id) {
@@ -59,7 +59,7 @@ final class PrefixCache {
         return List.copyOf(sessions.values());
     }
 
-    /** Whether it rested here. */
+    /** Removes a session; false if it was not cached. */
     boolean remove(StageSession session) {
         return sessions.remove(session.id(), session);
     }
@@ -68,64 +68,65 @@ final class PrefixCache {
         return sessions.size();
     }
 
-    /** Those of them that have a sequence of the cache. */
-    int seated() {
-        return (int) inCache().count();
+    /** Returns the number of cached sessions that occupy a KV cache sequence. */
+    int residentCount() {
+        return (int) resident().count();
     }
 
-    /** KV cells that those fill. */
-    int cells() {
-        return inCache().mapToInt(StageSession::held).sum();
+    /** Returns the KV cells that resident sessions fill. */
+    int residentCells() {
+        return resident().mapToInt(StageSession::held).sum();
     }
 
-    /** Positions that all of them hold. */
+    /** Returns the positions held by all cached sessions. */
     int positions() {
         return sessions.values().stream().mapToInt(StageSession::held).sum();
     }
 
-    /** Memory that they take outside the cache. */
-    long bytes() {
-        return sessions.values().stream().mapToLong(session -> session.kv().parkedBytes()).sum();
+    long offloadedBytes() {
+        return sessions.values().stream().mapToLong(session -> session.kv().offloadedBytes()).sum();
     }
 
-    /** One that has to go because there are too many; null when there are not. */
-    @Nullable StageSession surplus(int kvCells) {
-        int divisor = seated() > 1 ? CELLS_DIVISOR : LONE_CELLS_DIVISOR;
-        if (cells() > kvCells / divisor) {
-            return oldestInCache();
+    /** Returns the session to evict if a limit is exceeded; otherwise null. */
+    @Nullable StageSession nextToEvict(int kvCells) {
+        int divisor = residentCount() > 1 ? CELLS_DIVISOR : SINGLE_CELLS_DIVISOR;
+        if (residentCells() > kvCells / divisor) {
+            return oldestResident();
         }
-        if (bytes() > mostBytes) {
-            return parked().findFirst().orElse(null);
+        if (offloadedBytes() > maxBytes) {
+            return offloaded().findFirst().orElse(null);
         }
-        return count() > MOST ? oldest() : null;
+        return count() > MAX_SESSIONS ? oldest() : null;
     }
 
-    /** The one that has rested for longest; there is one. */
+    /** Returns the session cached longest. The cache must not be empty. */
     StageSession oldest() {
         return sessions.values().iterator().next();
     }
 
-    /** The same of those in the cache; null when none is. */
-    @Nullable StageSession oldestInCache() {
-        return inCache().findFirst().orElse(null);
+    /** Returns the oldest resident session; null if there is none. */
+    @Nullable StageSession oldestResident() {
+        return resident().findFirst().orElse(null);
     }
 
-    private Stream<StageSession> inCache() {
-        return sessions.values().stream().filter(session -> !session.kv().isParked());
+    private Stream<StageSession> resident() {
+        return sessions.values().stream().filter(session -> !session.kv().isOffloaded());
     }
 
-    private Stream<StageSession> parked() {
-        return sessions.values().stream().filter(session -> session.kv().isParked());
+    private Stream<StageSession> offloaded() {
+        return sessions.values().stream().filter(session -> session.kv().isOffloaded());
     }
 
     List<StageSession> expired(long nowNanos) {
-        return sessions.values().stream().filter(s -> s.restUntilNanos() - nowNanos <= 0).toList();
+        return sessions.values().stream()
+                .filter(s -> s.cachedUntilNanos() - nowNanos <= 0)
+                .toList();
     }
 
-    /** How long until the first of them expires; the longest time when there is none. */
+    /** Returns the time until the next expiry; {@code Long.MAX_VALUE} if the cache is empty. */
     long nanosToExpiry(long nowNanos) {
         return sessions.values().stream()
-                .mapToLong(session -> Math.max(0, session.restUntilNanos() - nowNanos))
+                .mapToLong(session -> Math.max(0, session.cachedUntilNanos() - nowNanos))
                 .min()
                 .orElse(Long.MAX_VALUE);
     }

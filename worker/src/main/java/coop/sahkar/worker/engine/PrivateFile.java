@@ -12,8 +12,8 @@ import java.nio.file.attribute.PosixFileAttributeView;
 import java.nio.file.attribute.PosixFilePermissions;
 
 /**
- * A file that nobody else is to read: mode 600, and where the system allows it without a name from
- * the moment it is open, so that it is gone with the process that has it open, however that ends.
+ * A page file that other users cannot read. It has mode 600 and, where the OS allows, is unlinked
+ * as soon as it is open, so it disappears however the process exits.
  */
 final class PrivateFile implements PageFile {
     private static final String PREFIX = "rows-";
@@ -24,21 +24,21 @@ final class PrivateFile implements PageFile {
         this.channel = channel;
     }
 
-    /** Makes the folder if need be, and deletes what a crash has left there. */
+    /** Creates the directory if needed and deletes files left by a crash. */
     static void prepare(Path directory) throws IOException {
         Files.createDirectories(directory);
         if (Files.getFileAttributeView(directory, PosixFileAttributeView.class) != null) {
             Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwx------"));
         }
-        try (DirectoryStream<Path> left = Files.newDirectoryStream(directory, PREFIX + "*")) {
-            for (Path file : left) {
+        try (DirectoryStream<Path> leftovers = Files.newDirectoryStream(directory, PREFIX + "*")) {
+            for (Path file : leftovers) {
                 Files.delete(file);
             }
         }
     }
 
-    static PrivateFile make(Path directory) throws IOException {
-        // Made with mode 600 before anything is in it.
+    static PrivateFile create(Path directory) throws IOException {
+        // Created with mode 600 before any data is written.
         Path path = Files.createTempFile(directory, PREFIX, "");
         return new PrivateFile(
                 FileChannel.open(
@@ -49,16 +49,16 @@ final class PrivateFile implements PageFile {
     }
 
     @Override
-    public void write(ByteBuffer bytes, long at) throws IOException {
-        long next = at;
+    public void write(ByteBuffer bytes, long offset) throws IOException {
+        long next = offset;
         while (bytes.hasRemaining()) {
             next += channel.write(bytes, next);
         }
     }
 
     @Override
-    public void read(ByteBuffer into, long at) throws IOException {
-        long next = at;
+    public void read(ByteBuffer into, long offset) throws IOException {
+        long next = offset;
         while (into.hasRemaining()) {
             int read = channel.read(into, next);
             if (read < 0) {

@@ -4,91 +4,104 @@ import coop.sahkar.worker.engine.StageMessage.Frame;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Joins the rows of a log into frames to be sent again, until they make a portion. */
+/** Merges the rows of a boundary log into one size-limited batch of frames for replay. */
 final class ReplayFrames {
     private final int epoch;
-    private final int mostRows;
-    private final long mostBytes;
+    private final int maxRows;
+    private final long maxBytes;
     private final int end;
-    private final boolean wantsLast;
-    private final int drafts;
-    private final List<Frame> again = new ArrayList<>();
-    private final List<Frame> joined = new ArrayList<>();
+    private final boolean lastWantsToken;
+    private final int draftCount;
+    private final List<Frame> frames = new ArrayList<>();
+    private final List<Frame> pending = new ArrayList<>();
     private int rows;
     private long bytes;
 
     /**
-     * @param epoch number of the route they are sent on
-     * @param mostRows positions in one frame at most
-     * @param mostBytes when that much is joined, no more is added
-     * @param end one past the last position of all
-     * @param wantsLast whether the frame that ends there wants a token
-     * @param drafts how many of its positions are drafts; they stay together with the one before,
-     *     behind which the token is wanted
+     * Creates an empty batch.
+     *
+     * @param epoch the epoch of the route they are sent on
+     * @param maxRows maximum positions per frame
+     * @param maxBytes no rows are added once the batch reaches this size
+     * @param end one past the log's last position
+     * @param lastWantsToken whether the frame that ends there requests a token
+     * @param draftCount number of draft tokens in that frame; they stay in one frame with the
+     *     preceding position, whose next token is requested
      */
-    ReplayFrames(int epoch, int mostRows, long mostBytes, int end, boolean wantsLast, int drafts) {
+    ReplayFrames(
+            int epoch,
+            int maxRows,
+            long maxBytes,
+            int end,
+            boolean lastWantsToken,
+            int draftCount) {
         this.epoch = epoch;
-        this.mostRows = mostRows;
-        this.mostBytes = mostBytes;
+        this.maxRows = maxRows;
+        this.maxBytes = maxBytes;
         this.end = end;
-        this.wantsLast = wantsLast;
-        this.drafts = drafts;
+        this.lastWantsToken = lastWantsToken;
+        this.draftCount = draftCount;
     }
 
-    /** Whether it is a portion. */
-    boolean full() {
-        return bytes >= mostBytes;
+    boolean isFull() {
+        return bytes >= maxBytes;
     }
 
-    /** Adds rows that follow; those behind the portion's end are left out. */
-    void add(Frame more) {
-        if (!joined.isEmpty() && joined.getFirst().codec() != more.codec()) {
-            join();
+    /** Appends consecutive rows; rows beyond the batch limit are ignored. */
+    void add(Frame frame) {
+        if (!pending.isEmpty() && pending.getFirst().codec() != frame.codec()) {
+            flush();
         }
-        int first = more.firstPosition();
-        while (first < more.endPosition() && !full()) {
-            int cut = cut(more, first);
-            if (cut == first) {
-                join();
+        int first = frame.firstPosition();
+        while (first < frame.endPosition() && !isFull()) {
+            int splitAt = partEnd(frame, first);
+            if (splitAt == first) {
+                flush();
                 continue;
             }
-            Frame part = FrameSlicer.rows(more, first, cut);
-            joined.add(part);
-            rows += cut - first;
+            Frame part = FrameSlicer.slice(frame, first, splitAt);
+            pending.add(part);
+            rows += splitAt - first;
             bytes += part.hidden().remaining();
-            first = cut;
-            if (rows == mostRows) {
-                join();
+            first = splitAt;
+            if (rows == maxRows) {
+                flush();
             }
         }
     }
 
-    /** Where the next part of a frame ends; where it begins, if what is joined must go first. */
-    private int cut(Frame more, int first) {
-        int cut = Math.min(more.endPosition(), first + mostRows - rows);
-        int lastSure = end - drafts - 1;
-        if (cut <= lastSure || cut >= end) {
-            return cut;
+    /**
+     * Returns the end of the frame's next part, or {@code first} if pending rows must be flushed
+     * first.
+     */
+    private int partEnd(Frame frame, int first) {
+        int splitAt = Math.min(frame.endPosition(), first + maxRows - rows);
+        int lastCommitted = end - draftCount - 1;
+        if (splitAt <= lastCommitted || splitAt >= end) {
+            return splitAt;
         }
-        if (first < lastSure) {
-            return lastSure;
+        if (first < lastCommitted) {
+            return lastCommitted;
         }
-        return rows > 0 ? first : more.endPosition();
+        return rows > 0 ? first : frame.endPosition();
     }
 
-    /** The frames. */
-    List<Frame> done() {
-        if (!joined.isEmpty()) {
-            join();
+    List<Frame> build() {
+        if (!pending.isEmpty()) {
+            flush();
         }
-        return again;
+        return frames;
     }
 
-    private void join() {
-        boolean last = joined.getLast().endPosition() == end;
-        again.add(
-                FrameSlicer.join(joined, epoch, last && wantsLast, last && wantsLast ? drafts : 0));
-        joined.clear();
+    private void flush() {
+        boolean last = pending.getLast().endPosition() == end;
+        frames.add(
+                FrameSlicer.join(
+                        pending,
+                        epoch,
+                        last && lastWantsToken,
+                        last && lastWantsToken ? draftCount : 0));
+        pending.clear();
         rows = 0;
     }
 }

@@ -8,41 +8,45 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Fills gaps: asks the stage before for what is lacking here, and sends the stage behind what it
- * lacks, from the boundary log or, where that was evicted, from further up.
+ * Fills position gaps: requests missing positions from the upstream stage, and resends the
+ * positions that the downstream stage lacks from the boundary log or, if they were evicted, via
+ * earlier stages.
  */
 final class ReplayHandler {
     private final Outbox outbox;
     private final StageMetrics meter;
     private final int frameRows;
-    private final long portionBytes;
-    private final long againNanos;
+    private final long maxReplayBytes;
+    private final long retryNanos;
 
     ReplayHandler(Outbox outbox, StageMetrics meter, EngineLimits limits, BatchPolicy policy) {
         this.outbox = outbox;
         this.meter = meter;
-        this.frameRows = policy.mostChunkRows();
-        this.portionBytes = limits.replayBytes();
-        this.againNanos = TimeUnit.MILLISECONDS.toNanos(limits.stretch(limits.askAgainMillis()));
+        this.frameRows = policy.maxChunkRows();
+        this.maxReplayBytes = limits.replayBytes();
+        this.retryNanos =
+                TimeUnit.MILLISECONDS.toNanos(limits.scaleTimeout(limits.resendRetryMillis()));
     }
 
-    /** Asks for the positions from {@code position} on, unless they are on their way. */
-    void ask(StageSession session, int position, long nowNanos) {
-        RouteStage before = session.upstream();
-        long waited = nowNanos - session.askedNanos();
-        if (before != null && FrameRules.asks(position, session.asked(), waited, againNanos)) {
-            session.ask(position, nowNanos);
-            meter.asked.incrementAndGet();
-            outbox.send(before, new ResendRequest(session.id(), session.epoch(), position));
+    /** Requests the positions from {@code position} on, unless a request is still pending. */
+    void requestFrom(StageSession session, int position, long nowNanos) {
+        RouteStage upstream = session.upstream();
+        long waited = nowNanos - session.requestedAtNanos();
+        if (upstream != null
+                && FrameRules.shouldRequest(
+                        position, session.requestedFrom(), waited, retryNanos)) {
+            session.markRequested(position, nowNanos);
+            meter.resendRequests.incrementAndGet();
+            outbox.send(upstream, new ResendRequest(session.id(), session.epoch(), position));
         }
     }
 
-    /** On a renewed route: says what is held here, so that the neighbours know what to send. */
-    void report(StageSession session, long nowNanos) {
-        RouteStage before = session.upstream();
-        if (before != null) {
-            session.ask(session.held(), nowNanos);
-            outbox.send(before, new ResendRequest(session.id(), session.epoch(), session.held()));
+    /** Reports the held positions on a repaired route, so that the neighbours know what to send. */
+    void reportHeld(StageSession session, long nowNanos) {
+        RouteStage upstream = session.upstream();
+        if (upstream != null) {
+            session.markRequested(session.held(), nowNanos);
+            outbox.send(upstream, new ResendRequest(session.id(), session.epoch(), session.held()));
         }
         if (session.downstream() == null && session.held() > 0) {
             Progress progress = new Progress(session.id(), session.epoch(), session.held());
@@ -50,42 +54,42 @@ final class ReplayHandler {
         }
     }
 
-    /** Whether another portion of what is being sent again can follow. */
-    boolean goesOn(StageSession session) {
+    /** True if a replay is in progress and the link can take its next batch. */
+    boolean canContinue(StageSession session) {
         RouteStage next = session.downstream();
-        return session.behind().resends() && next != null && !outbox.backedUp(next);
+        return session.downstreamState().isResending() && next != null && !outbox.isBackedUp(next);
     }
 
     /**
-     * Sends the stage behind the positions from {@code position} on; of many a portion, and the
-     * rest from time to time, as long as it {@link #goesOn}.
+     * Resends the positions from {@code position} on to the downstream stage. A long replay is sent
+     * in batches, each time {@link #canContinue} holds.
      *
-     * @return false when they are not in the log any more and only the tokens can bring them back
+     * @return false if they were evicted and only recomputing from the tokens can restore them
      */
-    boolean answer(StageSession session, int position, long nowNanos) {
+    boolean resendFrom(StageSession session, int position, long nowNanos) {
         BoundaryLog log = session.log();
         RouteStage next = session.downstream();
         if (log == null || next == null || position < 0) {
             return true;
         }
-        session.behind().holds(position);
+        session.downstreamState().setHeld(position);
         if (position >= log.end()) {
-            // What is not computed yet cannot be lacking: the next frame will fit.
+            // Nothing is missing if it has not been computed yet: the next frame will fit.
             return true;
         }
-        List<Frame> again = log.from(position, session.epoch(), frameRows, portionBytes);
-        if (!again.isEmpty()) {
-            session.behind().holds(0);
-            int sent = again.getLast().endPosition();
+        List<Frame> frames = log.replayFrom(position, session.epoch(), frameRows, maxReplayBytes);
+        if (!frames.isEmpty()) {
+            session.downstreamState().setHeld(0);
+            int sent = frames.getLast().endPosition();
             if (sent < log.end()) {
-                session.behind().resend(sent);
+                session.downstreamState().startResend(sent);
             }
-            again.forEach(frame -> outbox.add(next, frame));
-            meter.resent.addAndGet(again.size());
+            frames.forEach(frame -> outbox.add(next, frame));
+            meter.resentFrames.addAndGet(frames.size());
             outbox.flush();
             return true;
         }
-        ask(session, position, nowNanos);
+        requestFrom(session, position, nowNanos);
         return session.index() > 0;
     }
 }

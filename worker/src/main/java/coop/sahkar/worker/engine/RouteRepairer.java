@@ -23,21 +23,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Carries out what {@link RouteMonitor} and {@link RouteRepair} say of the sessions that this head
- * drives: probes stages, asks for routes, opens the ring anew.
+ * Executes the decisions of {@link RouteMonitor} and {@link RouteRepair} for this head's sessions:
+ * probes stages, requests replacement routes and reopens sessions on them.
  */
 final class RouteRepairer {
     private static final Logger LOG = LoggerFactory.getLogger(RouteRepairer.class);
 
-    /** Asks for another route; the answer comes back through the engine's mailbox. */
+    /** Requests a replacement route; the result arrives through the engine's mailbox. */
     interface RouteRequester {
-        void ask(SessionId session, SealedTicket newest, Set<String> lost, Problem why);
+        void request(SessionId session, SealedTicket newest, Set<String> lost, Problem cause);
     }
 
     private final SessionTable table;
-    private final BatchScheduler batches;
+    private final BatchScheduler scheduler;
     private final Outbox outbox;
-    private final GenerationManager heads;
+    private final GenerationManager generations;
     private final StageMetrics meter;
     private final EngineLimits limits;
     private final RouteRequester routes;
@@ -45,117 +45,115 @@ final class RouteRepairer {
 
     RouteRepairer(
             SessionTable table,
-            BatchScheduler batches,
+            BatchScheduler scheduler,
             Outbox outbox,
-            GenerationManager heads,
+            GenerationManager generations,
             StageMetrics meter,
             EngineLimits limits,
             RouteRequester routes,
             Consumer<StageSession> feed) {
         this.table = table;
-        this.batches = batches;
+        this.scheduler = scheduler;
         this.outbox = outbox;
-        this.heads = heads;
+        this.generations = generations;
         this.meter = meter;
         this.limits = limits;
         this.routes = routes;
         this.feed = feed;
     }
 
-    /** A worker of a session's route is lost. */
-    void lost(StageSession session, String workerId, Problem what, long nowNanos) {
+    void onWorkerLost(StageSession session, String workerId, Problem reason, long nowNanos) {
         HeadGeneration generation = session.generation();
-        if (generation != null && !generation.over()) {
-            carryOut(session, generation.repair().lost(workerId, what, nowNanos), nowNanos);
+        if (generation != null && !generation.isDone()) {
+            apply(session, generation.repair().onWorkerLost(workerId, reason, nowNanos), nowNanos);
         }
     }
 
-    /** A stage cannot go on with a session: the route is repaired, or the generation fails. */
-    void failed(StageSession session, Failed failed, long nowNanos) {
+    /** Handles a stage's failure by repairing the route or failing the generation. */
+    void onStageFailed(StageSession session, Failed failed, long nowNanos) {
         HeadGeneration generation = session.generation();
         if (generation == null) {
             return;
         }
-        if (generation.repairs(failed.problem())) {
-            lost(session, failed.workerId(), failed.problem(), nowNanos);
+        if (generation.shouldRepair(failed.problem())) {
+            onWorkerLost(session, failed.workerId(), failed.problem(), nowNanos);
         } else {
-            heads.tell(session, head -> head.fail(failed.problem(), failed.workerId()));
+            generations.withGeneration(
+                    session, head -> head.fail(failed.problem(), failed.workerId()));
         }
     }
 
-    /** A worker of a session's route is about to leave. */
-    void leaves(StageSession session, String workerId, long nowNanos) {
+    void onWorkerLeaving(StageSession session, String workerId, long nowNanos) {
         HeadGeneration generation = session.generation();
-        if (generation != null && !generation.over()) {
-            carryOut(session, generation.repair().leaves(workerId, nowNanos), nowNanos);
+        if (generation != null && !generation.isDone()) {
+            apply(session, generation.repair().onWorkerLeaving(workerId, nowNanos), nowNanos);
         }
     }
 
-    /** Looks after a session's route as time goes by. */
-    void look(StageSession session, long nowNanos) {
+    /** Runs failure detection and repair timeouts for a session's route. */
+    void tick(StageSession session, long nowNanos) {
         HeadGeneration generation = session.generation();
-        if (generation == null || generation.over()) {
+        if (generation == null || generation.isDone()) {
             return;
         }
-        if (generation.repair().underway()) {
-            generation.waits(nowNanos);
-            carryOut(session, generation.repair().look(nowNanos), nowNanos);
+        if (generation.repair().isInProgress()) {
+            generation.resetStallTimer(nowNanos);
+            apply(session, generation.repair().tick(nowNanos), nowNanos);
             return;
         }
-        carryOut(session, generation.repair().look(nowNanos), nowNanos);
-        switch (generation.watch().look(nowNanos, meter.slowestBatchNanos(nowNanos))) {
+        apply(session, generation.repair().tick(nowNanos), nowNanos);
+        switch (generation.routeMonitor().tick(nowNanos, meter.slowestBatchNanos(nowNanos))) {
             case RouteMonitor.Healthy _ -> {}
             case RouteMonitor.Retransmit _ -> {
-                generation.nudge();
+                generation.retransmit();
                 feed.accept(session);
             }
             case RouteMonitor.ProbeAll(int round) -> probe(session, round);
-            case RouteMonitor.Lost(List<Integer> stages, String what) -> {
+            case RouteMonitor.Lost(List<Integer> stages, String reason) -> {
                 for (int stage : stages) {
                     String worker = session.ticket().stages().get(stage).workerId();
-                    lost(session, worker, lostProblem(worker, what), nowNanos);
+                    onWorkerLost(session, worker, lostProblem(worker, reason), nowNanos);
                 }
             }
         }
     }
 
-    /** A stage answers a probe. */
-    void probeAnswered(StageSession session, ProbeResponse answer) {
+    void onProbeAnswer(StageSession session, ProbeResponse answer) {
         HeadGeneration generation = session.generation();
         if (generation != null) {
-            generation.watch().answered(answer);
+            generation.routeMonitor().onProbeReply(answer);
         }
     }
 
-    /** What asking for a route came to. */
-    void answered(StageSession session, RerouteResult answer, long nowNanos) {
+    void onRerouteResult(StageSession session, RerouteResult result, long nowNanos) {
         HeadGeneration generation = session.generation();
-        if (generation != null && !generation.over()) {
-            carryOut(session, generation.repair().answered(answer, nowNanos), nowNanos);
+        if (generation != null && !generation.isDone()) {
+            apply(session, generation.repair().onReply(result, nowNanos), nowNanos);
         }
     }
 
-    /** How a worker's loss is told. */
-    static Problem lostProblem(String workerId, String what) {
+    /** Builds the error for a lost worker. */
+    static Problem lostProblem(String workerId, String reason) {
         return Problem.of(
                 Problem.Kind.WORKER_LOST,
-                "Worker %s was lost: %s. Another route may have room.".formatted(workerId, what));
+                "Worker %s was lost: %s. Another route may have room.".formatted(workerId, reason));
     }
 
-    private void carryOut(StageSession session, RouteRepair.Action step, long nowNanos) {
+    private void apply(StageSession session, RouteRepair.Action step, long nowNanos) {
         switch (step) {
             case RouteRepair.NoAction _ -> {}
-            case RouteRepair.RequestRoute(SealedTicket newest, Set<String> lost, Problem why) -> {
+            case RouteRepair.RequestRoute(SealedTicket newest, Set<String> lost, Problem cause) -> {
                 LOG.info(
                         "session {}: asks for a route without {}: {}",
                         session.id(),
                         lost,
-                        why.message());
-                routes.ask(session.id(), newest, lost, why);
+                        cause.message());
+                routes.request(session.id(), newest, lost, cause);
             }
             case RouteRepair.Reopen reopen -> reopen(session, reopen, nowNanos);
             case RouteRepair.GiveUp(Problem problem, String workerId, boolean noSpare) -> {
-                heads.tell(session, generation -> generation.giveUp(problem, workerId, noSpare));
+                generations.withGeneration(
+                        session, generation -> generation.giveUp(problem, workerId, noSpare));
                 feed.accept(session);
             }
         }
@@ -163,44 +161,46 @@ final class RouteRepairer {
 
     private void probe(StageSession session, int round) {
         List<RouteStage> stages = session.ticket().stages();
-        probeAnswered(session, answer(session, session.epoch(), 0, round, meter));
+        onProbeAnswer(session, probeAnswer(session, session.epoch(), 0, round, meter));
         for (int stage = 1; stage < stages.size(); stage++) {
             outbox.send(stages.get(stage), new Probe(session.sealed(), stage, round));
         }
     }
 
-    /** The answer to a probe, whether or not its session is open here. */
-    static ProbeResponse answer(Probe probe, @Nullable StageSession session, StageMetrics meter) {
+    /** Builds the answer to a probe, whether or not its session is open on this stage. */
+    static ProbeResponse probeAnswer(
+            Probe probe, @Nullable StageSession session, StageMetrics meter) {
         int epoch = probe.ticket().ticket().epoch();
         return session == null
-                ? unknown(probe)
-                : answer(session, epoch, probe.stage(), probe.round(), meter);
+                ? unknownSessionAnswer(probe)
+                : probeAnswer(session, epoch, probe.stage(), probe.round(), meter);
     }
 
     /**
-     * How far a stage is with a session that is open in it. Drafts do not count: there are others
-     * each time a row is fed again, and that is no progress.
+     * Reports a stage's progress on an open session. Draft tokens do not count: they differ each
+     * time a row is fed again, which is not progress.
      */
-    private static ProbeResponse answer(
+    private static ProbeResponse probeAnswer(
             StageSession session, int epoch, int stage, int round, StageMetrics meter) {
-        IncomingKvTransfer arrival = session.arrival();
-        int guessed = session.drafts().first();
+        IncomingKvTransfer transfer = session.incomingTransfer();
+        int firstDraft = session.drafts().first();
         return new ProbeResponse(
                 session.id(),
                 epoch,
                 stage,
                 round,
                 session.epoch() == epoch,
-                arrival == null ? Math.min(session.held(), guessed) : arrival.positionsCome(),
-                Math.min(session.end(), guessed),
-                session.flowing(),
-                Math.min(session.sentEnd(), guessed),
+                transfer == null
+                        ? Math.min(session.held(), firstDraft)
+                        : transfer.positionsReceived(),
+                Math.min(session.end(), firstDraft),
+                session.isFlowing(),
+                Math.min(session.sentEnd(), firstDraft),
                 meter.lastDecodeMicros(),
-                meter.usualDecodeMicros());
+                meter.averageDecodeMicros());
     }
 
-    /** The answer of a stage that has not heard of the session. */
-    private static ProbeResponse unknown(Probe probe) {
+    private static ProbeResponse unknownSessionAnswer(Probe probe) {
         Ticket ticket = probe.ticket().ticket();
         return new ProbeResponse(
                 ticket.session(),
@@ -216,35 +216,39 @@ final class RouteRepairer {
                 0);
     }
 
-    private void reopen(StageSession session, RouteRepair.Reopen how, long nowNanos) {
-        SealedTicket next = how.next();
-        SealedTicket before = session.sealed();
-        Ticket old = before.ticket();
+    private void reopen(StageSession session, RouteRepair.Reopen step, long nowNanos) {
+        SealedTicket next = step.next();
+        SealedTicket previous = session.sealed();
+        Ticket old = previous.ticket();
         HeadGeneration generation = session.generation();
         if (generation == null) {
             throw new IllegalStateException("a route is repaired where no generation runs");
         }
-        CachedPrefix keep = session.keep().with(generation.fixedPositions());
-        boolean leaves =
-                old.stages().stream().map(RouteStage::workerId).anyMatch(how.leavers()::contains);
-        Open open = new Open(next, 0, session.sampling(), keep, leaves ? before : null);
-        batches.forget(session);
+        CachedPrefix retention = session.retention().withPositions(generation.fixedPositions());
+        boolean hasLeavingWorker =
+                old.stages().stream()
+                        .map(RouteStage::workerId)
+                        .anyMatch(step.leavingWorkers()::contains);
+        Open open =
+                new Open(
+                        next, 0, session.sampling(), retention, hasLeavingWorker ? previous : null);
+        scheduler.remove(session);
         if (!table.reroute(session, open)) {
             throw new IllegalStateException("the next route of a session needs more room");
         }
         meter.repairs.incrementAndGet();
-        heads.tell(
+        generations.withGeneration(
                 session,
-                running -> running.rerouted(next, session.held(), how.repairNanos(), nowNanos));
+                running -> running.onRerouted(next, session.held(), step.repairNanos(), nowNanos));
         if (next.ticket().stages().size() > 1) {
-            outbox.send(next.ticket().stages().get(1), open.behind());
+            outbox.send(next.ticket().stages().get(1), open.forNextStage());
         }
-        closeDropped(old, next.ticket(), how.leavers(), keep.positions());
+        closeDropped(old, next.ticket(), step.leavingWorkers(), retention.positions());
         feed.accept(session);
     }
 
-    /** Ends the session where the new route does not go. */
-    private void closeDropped(Ticket old, Ticket next, Set<String> leavers, int positions) {
+    /** Closes the session on the stages that the new route no longer uses. */
+    private void closeDropped(Ticket old, Ticket next, Set<String> leavingWorkers, int positions) {
         for (RouteStage stage : old.stages()) {
             boolean kept =
                     next.stages().stream()
@@ -252,7 +256,9 @@ final class RouteRepairer {
                             .anyMatch(other -> other.span().equals(stage.span()));
             if (!kept) {
                 int millis =
-                        leavers.contains(stage.workerId()) ? keepMillis(stage, next, positions) : 0;
+                        leavingWorkers.contains(stage.workerId())
+                                ? kvRetentionMillis(stage, next, positions)
+                                : 0;
                 outbox.send(stage, new Close(old.session(), old.epoch(), millis, true));
             }
         }
@@ -262,15 +268,15 @@ final class RouteRepairer {
      * How long a leaving stage keeps its KV cache. The timeout is stretched only if a successor
      * will request the cache; otherwise it always runs out, and would only delay the leave.
      */
-    private int keepMillis(RouteStage leaver, Ticket next, int positions) {
+    private int kvRetentionMillis(RouteStage leavingStage, Ticket next, int positions) {
         boolean requested =
-                positions >= KvTransferReceiver.LEAST_POSITIONS
-                        && !RelayEndpoint.relayed(leaver.endpoint())
+                positions >= KvTransferReceiver.MIN_POSITIONS
+                        && !RelayEndpoint.relayed(leavingStage.endpoint())
                         && next.stages().stream()
-                                .filter(stage -> stage.span().equals(leaver.span()))
+                                .filter(stage -> stage.span().equals(leavingStage.span()))
                                 .anyMatch(stage -> !RelayEndpoint.relayed(stage.endpoint()));
         return requested
-                ? Math.toIntExact(limits.stretch(KvTransferSender.KEPT_MILLIS))
-                : KvTransferSender.KEPT_MILLIS;
+                ? Math.toIntExact(limits.scaleTimeout(KvTransferSender.RETENTION_MILLIS))
+                : KvTransferSender.RETENTION_MILLIS;
     }
 }

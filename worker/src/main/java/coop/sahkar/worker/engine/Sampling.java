@@ -5,26 +5,27 @@ import java.util.OptionalInt;
 import java.util.SortedMap;
 
 /**
- * How tokens are chosen. Ranges are checked where requests enter the pool.
+ * Sampling parameters. Ranges are validated where requests enter the pool.
  *
- * @param temperature 0 is greedy: the likeliest token after penalties and bias
- * @param topK keep the k likeliest; 0 is off
- * @param topP keep the smallest set with this probability; 1 is off
- * @param minP drop tokens less likely than this share of the likeliest; 0 is off
+ * @param temperature 0 is greedy: the most likely token after penalties and bias
+ * @param topK keep the k most likely tokens; 0 is off
+ * @param topP keep the smallest set with this cumulative probability; 1 is off
+ * @param minP drop tokens below this fraction of the top token's probability; 0 is off
  * @param typicalP locally typical sampling; 1 is off
  * @param repetitionPenalty divides the logits of recent tokens; 1 is off
  * @param frequencyPenalty subtracted per occurrence among the recent tokens; 0 is off
  * @param presencePenalty subtracted once for each recent token; 0 is off
- * @param penaltyWindow how many tokens back "recent" goes; -1 is the whole session
+ * @param penaltyWindow the number of tokens that count as recent; -1 is the whole session
  * @param logitBias added to the logits of these tokens; -100 or less bans a token
- * @param seed with the position, decides the random choice
- * @param chances 0: tokens come without chances; n: with their own and the n - 1 likeliest
- * @param grammar only tokens it allows are chosen, GBNF with a rule named root; empty: any
- * @param grammarFrom position of the first token that the grammar is for
- * @param embedding whether the first token comes with the hidden state that it was chosen from
- * @param forced tokens that come first, however unlikely
- * @param ends what ends an answer, and how early
- * @param extended the samplers that older workers do not know
+ * @param seed determines the random choice, together with the position
+ * @param logprobs 0 for no logprobs; n for the logprobs of the sampled token and the top n - 1
+ *     tokens
+ * @param grammar a GBNF grammar with a {@code root} rule that constrains sampling; empty for none
+ * @param grammarFrom the position of the first token that the grammar applies to
+ * @param embedding whether to return the hidden state that the first token was sampled from
+ * @param forced tokens that are emitted first, regardless of their probability
+ * @param stop the stop tokens and the minimum length
+ * @param extended the samplers that older workers do not support
  */
 public record Sampling(
         float temperature,
@@ -38,12 +39,12 @@ public record Sampling(
         int penaltyWindow,
         SortedMap<Integer, Float> logitBias,
         long seed,
-        int chances,
+        int logprobs,
         String grammar,
         int grammarFrom,
         boolean embedding,
         Forced forced,
-        Stop ends,
+        Stop stop,
         Extended extended) {
     /**
      * Further samplers; {@code ExtendedSamplingMessage} defines each parameter.
@@ -75,15 +76,15 @@ public record Sampling(
     }
 
     /**
-     * Tokens that are said whatever is likely.
+     * Tokens that are emitted regardless of their probability.
      *
-     * @param from position of the first
+     * @param from the position of the first forced token
      */
     public record Forced(int from, List<Integer> tokens) {
         static final Forced NONE = new Forced(0, List.of());
 
-        /** The token that stands at a position; empty where any may. */
-        OptionalInt at(int position) {
+        /** Returns the forced token at a position; empty if the position is sampled freely. */
+        OptionalInt tokenAt(int position) {
             int index = position - from;
             return index >= 0 && index < tokens.size()
                     ? OptionalInt.of(tokens.get(index))
@@ -92,21 +93,21 @@ public record Sampling(
     }
 
     /**
-     * What ends an answer.
+     * Stop conditions of a generation.
      *
-     * @param tokens those that do, perhaps beside the model's own
-     * @param least so many tokens come before one of them may
+     * @param tokens the stop tokens, possibly in addition to the model's end-of-generation tokens
+     * @param minTokens the number of tokens to generate before a stop token is allowed
      */
-    public record Stop(List<Integer> tokens, int least) {
-        static final Stop OWN = new Stop(List.of(), 0);
+    public record Stop(List<Integer> tokens, int minTokens) {
+        static final Stop MODEL_DEFAULT = new Stop(List.of(), 0);
     }
 
-    /** Whether an answer may not end with the token at a position. */
-    public boolean goesOn(int position) {
-        return position < (long) grammarFrom + ends.least;
+    /** Returns true if the token at this position must not end the generation. */
+    public boolean isBelowMinTokens(int position) {
+        return position < (long) grammarFrom + stop.minTokens;
     }
 
-    /** One in which nothing is forced, and that ends as the model wants. */
+    /** Creates parameters without forced tokens, custom stop conditions or extended samplers. */
     public Sampling(
             float temperature,
             int topK,
@@ -119,7 +120,7 @@ public record Sampling(
             int penaltyWindow,
             SortedMap<Integer, Float> logitBias,
             long seed,
-            int chances,
+            int logprobs,
             String grammar,
             int grammarFrom,
             boolean embedding) {
@@ -135,16 +136,16 @@ public record Sampling(
                 penaltyWindow,
                 logitBias,
                 seed,
-                chances,
+                logprobs,
                 grammar,
                 grammarFrom,
                 embedding,
                 Forced.NONE,
-                Stop.OWN,
+                Stop.MODEL_DEFAULT,
                 Extended.OFF);
     }
 
-    /** Without chances and without a grammar. */
+    /** Creates parameters without logprobs or a grammar. */
     public Sampling(
             float temperature,
             int topK,
@@ -175,8 +176,8 @@ public record Sampling(
                 false);
     }
 
-    /** The same with its grammar and what is forced, if it has such, from a position on. */
-    public Sampling from(int position) {
+    /** Returns a copy whose grammar and forced tokens, if any, start at the given position. */
+    public Sampling startingAt(int position) {
         return new Sampling(
                 temperature,
                 topK,
@@ -189,12 +190,12 @@ public record Sampling(
                 penaltyWindow,
                 logitBias,
                 seed,
-                chances,
+                logprobs,
                 grammar,
                 position,
                 embedding,
                 new Forced(position, forced.tokens()),
-                ends,
+                stop,
                 extended);
     }
 }

@@ -10,59 +10,63 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** Ends the sessions of one stage: frees them, or lets them rest for the chat's next turn. */
+/**
+ * Ends a stage's sessions: frees them, or keeps them in the prefix cache for the chat's next turn.
+ */
 final class SessionCloser {
     private final SessionTable table;
-    private final BatchScheduler batches;
+    private final BatchScheduler scheduler;
     private final Outbox outbox;
-    private final GenerationManager heads;
+    private final GenerationManager generations;
     private final Admission admission;
-    private final KvTransferSender giving;
+    private final KvTransferSender kvSender;
     private final LongSupplier nanoClock;
 
     SessionCloser(
             SessionTable table,
-            BatchScheduler batches,
+            BatchScheduler scheduler,
             Outbox outbox,
-            GenerationManager heads,
+            GenerationManager generations,
             Admission admission,
-            KvTransferSender giving,
+            KvTransferSender kvSender,
             LongSupplier nanoClock) {
         this.table = table;
-        this.batches = batches;
+        this.scheduler = scheduler;
         this.outbox = outbox;
-        this.heads = heads;
+        this.generations = generations;
         this.admission = admission;
-        this.giving = giving;
+        this.kvSender = kvSender;
         this.nanoClock = nanoClock;
     }
 
     /**
-     * Ends a session without success and tells its head why.
+     * Fails a session and reports the problem to its head.
      *
      * @param workerId the worker at fault
-     * @param lost a worker that nothing can be sent to any more; null when there is none
+     * @param unreachable a worker that can no longer be reached; null if there is none
      */
-    void fail(StageSession session, Problem problem, String workerId, @Nullable String lost) {
+    void fail(
+            StageSession session, Problem problem, String workerId, @Nullable String unreachable) {
         RouteStage head = session.ticket().head();
         if (session.generation() != null) {
-            heads.tell(session, generation -> generation.fail(problem, workerId));
-        } else if (!head.workerId().equals(lost)) {
+            generations.withGeneration(session, generation -> generation.fail(problem, workerId));
+        } else if (!head.workerId().equals(unreachable)) {
             outbox.send(head, new Failed(session.id(), session.epoch(), problem, workerId));
         }
-        end(session, lost, 0);
+        end(session, unreachable, 0);
     }
 
     /**
-     * Frees a head's session in all stages, or lets it rest there after a generation that went
-     * well. Where a link is broken the word does not get through.
+     * Ends a head's session in all stages, caching it after a successful generation. Stages beyond
+     * a broken link may miss the message.
      */
     void endEverywhere(StageSession session) {
         List<RouteStage> stages = session.ticket().stages();
         HeadGeneration generation = session.generation();
-        int restMillis = generation == null || generation.failed() ? 0 : generation.restMillis();
-        end(session, null, restMillis);
-        if (generation != null && generation.failed()) {
+        int cacheMillis =
+                generation == null || generation.hasFailed() ? 0 : generation.cacheTtlMillis();
+        end(session, null, cacheMillis);
+        if (generation != null && generation.hasFailed()) {
             for (int i = 2; i < stages.size(); i++) {
                 // A stage on this worker forwards the Close itself. Sending it from here would
                 // unregister that stage's session before its own Close arrives.
@@ -73,41 +77,42 @@ final class SessionCloser {
         }
     }
 
-    /** Frees a session here and in the stages behind, or lets it rest for a while. */
-    void end(StageSession session, @Nullable String lost, int restMillis) {
+    /** Frees or caches a session on this stage and all downstream stages. */
+    void end(StageSession session, @Nullable String unreachable, int cacheMillis) {
         RouteStage next = session.downstream();
-        if (next != null && !next.workerId().equals(lost)) {
-            outbox.send(next, new Close(session.id(), session.epoch(), restMillis));
+        if (next != null && !next.workerId().equals(unreachable)) {
+            outbox.send(next, new Close(session.id(), session.epoch(), cacheMillis));
         }
-        if (restMillis > 0 && !admission.draining()) {
-            int most = Math.min(restMillis, PrefixCache.MOST_MILLIS);
-            batches.forget(session);
-            table.rest(session, nanoClock.getAsLong() + TimeUnit.MILLISECONDS.toNanos(most));
+        if (cacheMillis > 0 && !admission.isDraining()) {
+            int cappedMillis = Math.min(cacheMillis, PrefixCache.MAX_TTL_MILLIS);
+            scheduler.remove(session);
+            table.moveToCache(
+                    session, nanoClock.getAsLong() + TimeUnit.MILLISECONDS.toNanos(cappedMillis));
         } else {
             free(session);
         }
     }
 
-    /** The stage before, or the head, says that a session is over. */
-    void closed(Close close) {
-        StageSession session = table.known(close.session());
+    /** Handles a {@code Close} from the upstream stage or the head. */
+    void onClose(Close close) {
+        StageSession session = table.findIncludingCached(close.session());
         if (session == null || close.epoch() < session.epoch()) {
             return;
         }
-        if (close.hereOnly() && close.restMillis() > 0 && session.generation() == null) {
-            giving.keep(session, close.restMillis(), nanoClock.getAsLong());
-        } else if (close.hereOnly()) {
+        if (close.thisStageOnly() && close.cacheMillis() > 0 && session.generation() == null) {
+            kvSender.retain(session, close.cacheMillis(), nanoClock.getAsLong());
+        } else if (close.thisStageOnly()) {
             free(session);
-        } else if (!session.resting()) {
-            end(session, null, close.restMillis());
-        } else if (close.restMillis() == 0) {
+        } else if (!session.isCached()) {
+            end(session, null, close.cacheMillis());
+        } else if (close.cacheMillis() == 0) {
             free(session);
         }
     }
 
-    /** Frees a session here. */
+    /** Frees a session on this stage only. */
     void free(StageSession session) {
-        batches.forget(session);
+        scheduler.remove(session);
         table.remove(session);
     }
 }

@@ -3,110 +3,110 @@ package coop.sahkar.worker.engine;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where one session's KV is: in a sequence of the stage's cache, or parked outside of it while the
- * session rests. Confined to the engine's thread.
+ * The location of one session's KV data: a sequence in the stage's KV cache, or offloaded to host
+ * memory while the session is cached. Confined to the engine's thread.
  */
 final class SessionKv {
-    /** It has no sequence. */
-    static final int NONE = -1;
+    static final int NO_SEQUENCE = -1;
 
     private final Stage stage;
     private int sequence;
-    private @Nullable OffloadedKv parked;
+    private @Nullable OffloadedKv offloaded;
 
-    /** In a sequence that is empty. */
+    /** Starts in an empty sequence. */
     SessionKv(Stage stage, int sequence) {
         this.stage = stage;
         this.sequence = sequence;
     }
 
-    /** The sequence it has in the cache, or {@link #NONE}. */
+    /** Returns the KV cache sequence, or {@link #NO_SEQUENCE}. */
     int sequence() {
         return sequence;
     }
 
-    /** Whether it is outside the cache. */
-    boolean isParked() {
-        return parked != null;
+    boolean isOffloaded() {
+        return offloaded != null;
     }
 
-    /** What is outside the cache; null while it is in it. */
-    @Nullable OffloadedKv parked() {
-        return parked;
+    /** Returns the offloaded data; null while it is in the KV cache. */
+    @Nullable OffloadedKv offloaded() {
+        return offloaded;
     }
 
-    /** Memory it takes outside the cache. */
-    long parkedBytes() {
-        return parked == null ? 0 : parked.bytes();
+    long offloadedBytes() {
+        return offloaded == null ? 0 : offloaded.bytes();
     }
 
     /**
-     * Goes out of the cache, if that takes no more than {@code mostBytes}; its sequence is somebody
-     * else's then.
+     * Offloads the data and gives up the sequence, unless that needs more than {@code maxBytes}.
      */
-    void park(long mostBytes) {
-        parked = stage.park(sequence, mostBytes);
-        if (parked != null) {
-            sequence = NONE;
+    void offload(long maxBytes) {
+        offloaded = stage.offload(sequence, maxBytes);
+        if (offloaded != null) {
+            sequence = NO_SEQUENCE;
         }
     }
 
     /**
-     * Holds, from here on, the first positions of another session as well; it was empty.
+     * Copies another session's first positions into this empty sequence.
      *
-     * @return false if there is no room for them, or the stage cannot part them from the rest
+     * @return false if they do not fit, or the stage cannot separate them from the rest
      */
-    boolean copy(SessionKv other, int positions) {
-        return other.parked == null
+    boolean copyPrefix(SessionKv other, int positions) {
+        return other.offloaded == null
                 ? stage.copyPrefix(other.sequence, sequence, positions)
-                : stage.unpark(other.parked, sequence) && cutTo(positions);
+                : stage.restore(other.offloaded, sequence) && truncateOrClear(positions);
     }
 
-    /** Gets a sequence again, which is empty until it is {@link #restore}d. */
-    void seat(int emptySequence) {
+    /** Assigns a sequence again; it stays empty until {@link #restore}. */
+    void assignSequence(int emptySequence) {
         sequence = emptySequence;
     }
 
     /**
-     * Comes back into the cache, into the sequence that it was given.
+     * Restores offloaded data into the assigned sequence.
      *
-     * @param positions that are wanted of it
-     * @return false if there is no room for it, or no going back so far; it is lost then
+     * @param positions number of positions to keep
+     * @return false if the data does not fit or cannot be truncated that far; it is then lost
      */
     boolean restore(int positions) {
-        OffloadedKv kept = parked;
-        if (kept == null) {
+        OffloadedKv data = offloaded;
+        if (data == null) {
             return true;
         }
-        parked = null;
-        try (kept) {
-            return positions == 0 || (stage.unpark(kept, sequence) && cutTo(positions));
+        offloaded = null;
+        try (data) {
+            return positions == 0 || (stage.restore(data, sequence) && truncateOrClear(positions));
         }
-    }
-
-    /** Keeps so many positions of what came back, or else nothing; false then. */
-    private boolean cutTo(int positions) {
-        boolean fits = stage.truncate(sequence, positions) == positions;
-        if (!fits) {
-            stage.truncate(sequence, 0);
-        }
-        return fits;
     }
 
     /**
-     * Forgets the positions from {@code position} on, which it holds.
-     *
-     * @return how many are left: all before, as far as the stage can go back there
+     * Truncates to exactly this many positions; if that is impossible, clears the sequence and
+     * returns false.
      */
-    int truncate(int position) {
-        return parked == null ? stage.truncate(sequence, position) : position;
+    private boolean truncateOrClear(int positions) {
+        boolean exact = stage.truncate(sequence, positions) == positions;
+        if (!exact) {
+            stage.truncate(sequence, 0);
+        }
+        return exact;
     }
 
-    /** Forgets everything, wherever it is. */
+    /**
+     * Discards the held positions from {@code position} on.
+     *
+     * @return the positions left, fewer than {@code position} if the stage cannot roll back exactly
+     *     there
+     */
+    int truncate(int position) {
+        return offloaded == null ? stage.truncate(sequence, position) : position;
+    }
+
+    /** Frees the data, wherever it is. */
     void close() {
-        if (parked != null) {
-            parked.close();
-            parked = null;
+        if (offloaded != null) {
+            offloaded.close();
+            offloaded = null;
         } else {
             stage.truncate(sequence, 0);
         }

@@ -13,9 +13,9 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The sessions of one stage and the room they take. A session reserves one sequence and as many KV
- * cells as its ticket allows positions before it is let in, so that none that was let in can run
- * out of room later. Sessions that rest reserve nothing: whoever needs their room gets it.
+ * A stage's sessions and their KV cache reservations. On admission a session reserves one sequence
+ * and a KV cell for each position its ticket allows, so it cannot run out of capacity later. Cached
+ * sessions reserve nothing and are evicted on demand.
  */
 final class SessionTable {
     private final Stage stage;
@@ -24,7 +24,7 @@ final class SessionTable {
     private final LogBudget logBudget;
     private final StageMetrics meter;
     private final Map<SessionId, StageSession> sessions = new LinkedHashMap<>();
-    private final PrefixCache resting = new PrefixCache();
+    private final PrefixCache prefixCache = new PrefixCache();
     private final BitSet sequences = new BitSet();
     private int reserved;
 
@@ -36,29 +36,28 @@ final class SessionTable {
         this.meter = meter;
     }
 
-    /** The session if a generation runs in it. */
+    /** Returns the running session; null if there is none. */
     @Nullable StageSession find(SessionId id) {
         return sessions.get(id);
     }
 
-    /** The session, whether a generation runs in it or it rests. */
-    @Nullable StageSession known(SessionId id) {
+    /** Returns the running or cached session; null if there is none. */
+    @Nullable StageSession findIncludingCached(SessionId id) {
         StageSession session = sessions.get(id);
-        return session == null ? resting.find(id) : session;
+        return session == null ? prefixCache.find(id) : session;
     }
 
-    /** All sessions that run as they are now; safe to remove from while going through them. */
+    /** Returns a snapshot of the running sessions, safe to iterate while removing. */
     List<StageSession> all() {
         return List.copyOf(sessions.values());
     }
 
-    /** All that rest. */
-    List<StageSession> resting() {
-        return resting.all();
+    List<StageSession> cachedSessions() {
+        return prefixCache.all();
     }
 
-    /** Why a session cannot be let in; null if it can. */
-    @Nullable Problem refusal(Ticket ticket, int index) {
+    /** Returns why a session cannot be admitted; null if it can. */
+    @Nullable Problem checkCapacity(Ticket ticket, int index) {
         String worker = ticket.stages().get(index).workerId();
         int free = shape.kvCells() - reserved;
         if (ticket.maxPositions() > shape.kvCells()) {
@@ -80,71 +79,79 @@ final class SessionTable {
         return null;
     }
 
-    /** Lets a session in that {@link #refusal} has nothing against. */
+    /** Opens a session that has passed {@link #checkCapacity}. */
     StageSession open(StageMessage.Open open, long nowNanos) {
         Ticket ticket = open.ticket().ticket();
-        int sequence = freeSequence(sessions.size());
+        int sequence = allocateSequence(sessions.size());
         BoundaryLog log =
                 open.stage() + 1 < ticket.stages().size() ? new BoundaryLog(logBudget) : null;
         StageSession session = new StageSession(stage, sequence, log, open, nowNanos);
-        begin(session);
+        copySharedPrefix(session);
         sessions.put(ticket.session(), session);
         reserve(ticket.maxPositions());
         return session;
     }
 
     /**
-     * What of another session here, of the same caller, a new one begins with; null for nothing. On
-     * a session's very first route nothing can be: its stages would not say what they hold.
+     * Finds the longest prefix that a new session shares with another session of the same account;
+     * null for none. Always null in epoch 1, where stages do not report what they hold.
      */
-    @Nullable SharedPrefix beginning(GenerationStart start) {
+    @Nullable SharedPrefix findSharedPrefix(GenerationStart start) {
         Ticket ticket = start.ticket().ticket();
-        int most = start.prompt().length + start.committed().length - 1;
+        int maxShared = start.prompt().length + start.committed().length - 1;
         SharedPrefix best = null;
-        for (StageSession other : ticket.epoch() > 1 ? everything() : List.<StageSession>of()) {
-            PastTurn past = mayShare(other.ticket(), ticket) ? other.past() : null;
+        for (StageSession other :
+                ticket.epoch() > 1 ? cachedAndRunning() : List.<StageSession>of()) {
+            PastTurn past = mayShare(other.ticket(), ticket) ? other.pastTurn() : null;
             int common =
-                    past == null ? 0 : Math.min(most, Math.min(other.sure(), past.common(start)));
-            if (common >= (best == null ? SharedPrefix.LEAST_POSITIONS : best.positions())) {
+                    past == null
+                            ? 0
+                            : Math.min(
+                                    maxShared,
+                                    Math.min(other.committedEnd(), past.commonPrefixLength(start)));
+            if (common >= (best == null ? SharedPrefix.MIN_POSITIONS : best.positions())) {
                 best = new SharedPrefix(other.id(), other.epoch(), common);
             }
         }
         return best;
     }
 
-    /** All that rest, the oldest first, then all that run. */
-    private List<StageSession> everything() {
-        return Stream.concat(resting.all().stream(), sessions.values().stream()).toList();
+    /** Returns the cached sessions, oldest first, followed by the running ones. */
+    private List<StageSession> cachedAndRunning() {
+        return Stream.concat(prefixCache.all().stream(), sessions.values().stream()).toList();
     }
 
-    /** Gives a new session what it has in common with another, if that is still here. */
-    private void begin(StageSession session) {
-        SharedPrefix beginning = session.keep().beginning();
-        if (beginning == null || !session.renewed()) {
+    /** Copies a new session's shared prefix from its source session, if that is still here. */
+    private void copySharedPrefix(StageSession session) {
+        SharedPrefix prefix = session.retention().sharedPrefix();
+        if (prefix == null || !session.isRenewedRoute()) {
             return;
         }
-        StageSession other = known(beginning.session());
+        StageSession other = findIncludingCached(prefix.session());
         if (other == null
-                || other.epoch() != beginning.epoch()
+                || other.epoch() != prefix.epoch()
                 || !mayShare(other.ticket(), session.ticket())) {
             return;
         }
-        int shared = Math.min(beginning.positions(), other.sure());
-        if (shared > 0 && session.kv().copy(other.kv(), shared)) {
-            session.moved(shared, other.tokens(shared));
+        int shared = Math.min(prefix.positions(), other.committedEnd());
+        if (shared > 0 && session.kv().copyPrefix(other.kv(), shared)) {
+            session.adoptPositions(shared, other.tokens(shared));
             meter.rowsReused.addAndGet(shared);
         }
     }
 
-    /** Whether two sessions are for the same caller, as far as a worker can tell. */
+    /** True if two sessions belong to the same account, as far as a worker can tell. */
     private static boolean mayShare(Ticket one, Ticket other) {
         return !one.account().isEmpty() && one.account().equals(other.account());
     }
 
-    /** A sequence for one more than {@code running} sessions; there is room for one. */
-    private int freeSequence(int running) {
-        while (running + resting.seated() >= shape.maxSequences()) {
-            if (!give(resting.oldestInCache())) {
+    /**
+     * Allocates a sequence for one session beyond {@code running}, evicting cached sessions if
+     * necessary.
+     */
+    private int allocateSequence(int running) {
+        while (running + prefixCache.residentCount() >= shape.maxSequences()) {
+            if (!evict(prefixCache.oldestResident())) {
                 throw new IllegalStateException("more sessions than sequences");
             }
         }
@@ -154,105 +161,109 @@ final class SessionTable {
     }
 
     /**
-     * Takes a session over to a newer route, if its room suffices; false if it does not. What it
-     * holds may have to be brought back with {@link StageSession#wake} before it computes.
+     * Moves a session to a newer route; false if capacity is lacking. Call {@link
+     * StageSession#restoreKv} before it computes, since its KV data may be offloaded.
      */
     boolean reroute(StageSession session, StageMessage.Open open) {
-        boolean rested = session.resting();
-        int before = rested ? 0 : session.ticket().maxPositions();
-        int change = open.ticket().ticket().maxPositions() - before;
-        if (change > shape.kvCells() - reserved
-                || (rested && sessions.size() >= shape.maxSequences())) {
+        boolean wasCached = session.isCached();
+        int reservedBefore = wasCached ? 0 : session.ticket().maxPositions();
+        int delta = open.ticket().ticket().maxPositions() - reservedBefore;
+        if (delta > shape.kvCells() - reserved
+                || (wasCached && sessions.size() >= shape.maxSequences())) {
             return false;
         }
-        if (rested) {
-            resting.remove(session);
-            if (session.kv().isParked()) {
-                session.kv().seat(freeSequence(sessions.size()));
+        if (wasCached) {
+            prefixCache.remove(session);
+            if (session.kv().isOffloaded()) {
+                session.kv().assignSequence(allocateSequence(sessions.size()));
             }
             sessions.put(session.id(), session);
         }
         session.reroute(open);
-        if (rested) {
+        if (wasCached) {
             meter.rowsReused.addAndGet(session.held());
         } else {
             meter.reopened.incrementAndGet();
         }
-        reserve(change);
+        reserve(delta);
         return true;
     }
 
-    /** A session's generation is over; what it holds is kept as long as nobody needs the room. */
-    void rest(StageSession session, long untilNanos) {
+    /**
+     * Moves a finished session to the prefix cache, where it stays until it expires or is evicted.
+     */
+    void moveToCache(StageSession session, long expiresAtNanos) {
         sessions.remove(session.id());
-        session.rest(untilNanos);
-        park(session, resting.mostBytes());
-        resting.add(session);
+        session.markCached(expiresAtNanos);
+        offload(session, prefixCache.maxBytes());
+        prefixCache.add(session);
         reserve(-session.ticket().maxPositions());
-        while (give(resting.surplus(shape.kvCells()))) {}
+        while (evict(prefixCache.nextToEvict(shape.kvCells()))) {}
     }
 
-    /** So much lent memory is of no other use now than to keep what rests. */
-    void spare(long bytes) {
-        resting.spare(bytes);
-        while (give(resting.surplus(shape.kvCells()))) {}
+    /** Sets the unused lent memory that the prefix cache may use. */
+    void setSpareBytes(long bytes) {
+        prefixCache.setSpareBytes(bytes);
+        while (evict(prefixCache.nextToEvict(shape.kvCells()))) {}
     }
 
-    /** Takes what a session holds out of the cache, if that takes no more than so many bytes. */
-    void park(StageSession session, long mostBytes) {
+    /** Offloads a session's KV data, unless that needs more than {@code maxBytes}. */
+    void offload(StageSession session, long maxBytes) {
         int sequence = session.kv().sequence();
-        session.kv().park(mostBytes);
-        if (session.kv().isParked()) {
+        session.kv().offload(maxBytes);
+        if (session.kv().isOffloaded()) {
             sequences.clear(sequence);
         }
     }
 
-    /** Gives the room of one that rests to others; false when there is none. */
-    private boolean give(@Nullable StageSession rests) {
-        if (rests != null) {
-            remove(rests);
+    /** Evicts a cached session; false if given null. */
+    private boolean evict(@Nullable StageSession victim) {
+        if (victim != null) {
+            remove(victim);
         }
-        return rests != null;
+        return victim != null;
     }
 
-    /** Frees the sessions that have rested for long enough. */
+    /** Evicts expired cached sessions. */
     void expire(long nowNanos) {
-        resting.expired(nowNanos).forEach(this::remove);
+        prefixCache.expired(nowNanos).forEach(this::remove);
     }
 
-    /** Frees all sessions that rest. */
-    void dropResting() {
-        while (resting.count() > 0) {
-            remove(resting.oldest());
+    /** Evicts all cached sessions. */
+    void clearCache() {
+        while (prefixCache.count() > 0) {
+            remove(prefixCache.oldest());
         }
     }
 
-    /** How long until a session has rested for long enough; the longest time when none rests. */
+    /** Returns the time until a cached session expires; {@code Long.MAX_VALUE} if there is none. */
     long nanosToExpiry(long nowNanos) {
-        return resting.nanosToExpiry(nowNanos);
+        return prefixCache.nanosToExpiry(nowNanos);
     }
 
-    /** Frees all that a session took; once, however often its end is found out. */
+    /** Frees all of a session's resources. Idempotent. */
     void remove(StageSession session) {
-        boolean rested = session.resting();
-        boolean here = rested ? resting.remove(session) : sessions.remove(session.id(), session);
-        if (!here) {
+        boolean wasCached = session.isCached();
+        boolean removed =
+                wasCached ? prefixCache.remove(session) : sessions.remove(session.id(), session);
+        if (!removed) {
             return;
         }
         int sequence = session.kv().sequence();
         session.close();
-        if (sequence != SessionKv.NONE) {
+        if (sequence != SessionKv.NO_SEQUENCE) {
             sequences.clear(sequence);
         }
-        reserve(rested ? 0 : -session.ticket().maxPositions());
+        reserve(wasCached ? 0 : -session.ticket().maxPositions());
     }
 
-    private void reserve(int change) {
-        reserved += change;
-        while (reserved + resting.cells() > shape.kvCells() && give(resting.oldestInCache())) {}
-        meter.resting.set(resting.count());
-        meter.restingCells.set(resting.positions());
-        meter.restingBytes.set(resting.bytes());
+    private void reserve(int delta) {
+        reserved += delta;
+        while (reserved + prefixCache.residentCells() > shape.kvCells()
+                && evict(prefixCache.oldestResident())) {}
+        meter.cachedSessions.set(prefixCache.count());
+        meter.cachedCells.set(prefixCache.positions());
+        meter.cachedBytes.set(prefixCache.offloadedBytes());
         meter.kvReserved.set(reserved);
         meter.sessions.set(sessions.size());
     }

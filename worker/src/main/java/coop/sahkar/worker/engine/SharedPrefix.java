@@ -3,15 +3,15 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.SessionId;
 
 /**
- * What a new session has in common with another of the same caller: its head has compared their
- * tokens. A stage that holds the other one begins with a copy of these positions.
+ * A token prefix that a new session shares with another session of the same caller, as determined
+ * by the head. A stage that holds the other session starts from a copy of these positions.
  *
- * @param session the other one
- * @param epoch number of the route on which it is known to have these tokens; a stage that knows it
- *     on another route gives nothing
- * @param positions positions, from 0
+ * @param session the session to copy from
+ * @param epoch the epoch in which that session is known to have these tokens; a stage that holds
+ *     another epoch copies nothing
+ * @param positions the length of the prefix
  */
 public record SharedPrefix(SessionId session, int epoch, int positions) {
-    /** Fewer positions are computed as soon as found. */
-    static final int LEAST_POSITIONS = 16;
+    /** Shorter prefixes are as fast to compute as to look up. */
+    static final int MIN_POSITIONS = 16;
 }

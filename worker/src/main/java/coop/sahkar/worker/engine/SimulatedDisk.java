@@ -7,74 +7,73 @@ import java.util.Arrays;
 import java.util.concurrent.Executor;
 
 /**
- * The disk behind a worker's boundary logs, with its files in memory: it writes when its caller
- * says so, and is full when its caller wants that. For simulations.
+ * An in-memory spill disk for boundary logs, used in simulations. The caller controls when writes
+ * happen and when the disk is full.
  */
 public final class SimulatedDisk {
-    private final LogStorage room;
+    private final LogStorage storage;
     private boolean full;
-    private int written;
-    private int read;
+    private int pagesWritten;
+    private int pagesRead;
 
     /**
-     * An empty disk.
+     * Creates an empty disk.
      *
-     * @param memoryBytes what logs keep in memory before they use it
-     * @param pages what it has room for
-     * @param writer runs what is given to it one after the other, some time later, in the thread of
-     *     its engines
+     * @param memoryBytes memory that logs use before they spill
+     * @param pages capacity in pages
+     * @param writer runs tasks later, in order, on the engines' thread
      */
     public SimulatedDisk(long memoryBytes, int pages, int pageBytes, Executor writer) {
         long capacityBytes = (long) pages * pageBytes;
-        this.room =
-                LogStorage.over(
+        this.storage =
+                LogStorage.withDisk(
                         memoryBytes,
                         new LogDisk(MemoryFile::new, writer, pageBytes, capacityBytes));
     }
 
-    /** What the logs of its worker share. */
-    public LogStorage room() {
-        return room;
+    /** Returns the storage that the worker's logs share. */
+    public LogStorage storage() {
+        return storage;
     }
 
-    /** Whether nothing more can be written. */
-    public void full(boolean nowFull) {
-        full = nowFull;
+    /** Makes writes fail or succeed from now on. */
+    public void setFull(boolean full) {
+        this.full = full;
     }
 
-    /** Pages written so far. */
-    public int written() {
-        return written;
+    /** Returns the number of pages written. */
+    public int pagesWritten() {
+        return pagesWritten;
     }
 
-    /** Pages read back so far. */
-    public int read() {
-        return read;
+    /** Returns the number of pages read back. */
+    public int pagesRead() {
+        return pagesRead;
     }
 
     private final class MemoryFile implements PageFile {
         private byte[] bytes = new byte[0];
 
         @Override
-        public void write(ByteBuffer from, long at) throws IOException {
+        public void write(ByteBuffer from, long offset) throws IOException {
             if (full) {
                 throw new IOException("No space left on device");
             }
-            written++;
-            int end = (int) at + from.remaining();
+            pagesWritten++;
+            int end = (int) offset + from.remaining();
             if (bytes.length < end) {
                 bytes = Arrays.copyOf(bytes, end);
             }
-            from.get(bytes, (int) at, from.remaining());
+            from.get(bytes, (int) offset, from.remaining());
         }
 
         @Override
-        public void read(ByteBuffer into, long at) throws IOException {
-            if (at + into.remaining() > bytes.length) {
+        public void read(ByteBuffer into, long offset) throws IOException {
+            if (offset + into.remaining() > bytes.length) {
                 throw new EOFException("the file ends at " + bytes.length);
             }
-            read++;
-            into.put(bytes, (int) at, into.remaining());
+            pagesRead++;
+            into.put(bytes, (int) offset, into.remaining());
         }
 
         @Override

@@ -4,29 +4,29 @@ import java.util.Arrays;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicLongArray;
 
-/** The latest durations of one kind, for an exact median. One thread records, any thread reads. */
+/** The exact median of the most recent durations. Single writer, any number of readers. */
 final class SlidingMedian {
-    private static final int KEPT = 256;
+    private static final int WINDOW = 256;
 
-    private final AtomicLongArray nanos = new AtomicLongArray(KEPT);
+    private final AtomicLongArray nanos = new AtomicLongArray(WINDOW);
     private final AtomicLong count = new AtomicLong();
 
     void record(long duration) {
         long written = count.get();
-        nanos.set((int) (written % KEPT), duration);
+        nanos.set((int) (written % WINDOW), duration);
         count.set(written + 1);
     }
 
     /** The median in microseconds; 0 when there is none. */
     int medianMicros() {
-        long[] seen = new long[(int) Math.min(KEPT, count.get())];
-        if (seen.length == 0) {
+        long[] samples = new long[(int) Math.min(WINDOW, count.get())];
+        if (samples.length == 0) {
             return 0;
         }
-        for (int i = 0; i < seen.length; i++) {
-            seen[i] = nanos.get(i);
+        for (int i = 0; i < samples.length; i++) {
+            samples[i] = nanos.get(i);
         }
-        Arrays.sort(seen);
-        return Math.clamp(seen[seen.length / 2] / 1_000, 0, Integer.MAX_VALUE);
+        Arrays.sort(samples);
+        return Math.clamp(samples[samples.length / 2] / 1_000, 0, Integer.MAX_VALUE);
     }
 }

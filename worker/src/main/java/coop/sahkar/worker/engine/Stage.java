@@ -8,130 +8,130 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A loaded shard with its KV cache. Created, used and closed by one thread; nothing here may be
- * called from another.
+ * A loaded shard with its KV cache. Confined to one thread, which creates, uses and closes it.
  *
- * <p>Implemented by llama.cpp in {@code coop.sahkar.worker.llama}; tests use a small hand-written
- * one whose results depend on every row that came before.
+ * <p>The production implementation in {@code coop.sahkar.worker.llama} uses llama.cpp. Tests use a
+ * small mock whose output depends on every earlier row.
  */
 public interface Stage extends AutoCloseable {
     StageShape shape();
 
     /**
-     * Whether it keeps a running state beside its KV, which holds nothing of the positions before.
-     * So it cannot go back to any of them, see {@link #truncate}, and of several sequences in one
-     * batch it takes one row each.
+     * Returns true if the model keeps recurrent state in addition to its KV cache. That state has
+     * no per-position history, so the stage cannot roll back freely (see {@link #truncate}), and a
+     * batch with several sequences may contain only one row of each.
      */
     default boolean recurrent() {
         return false;
     }
 
     /**
-     * Computes all rows as one batch and appends them to their sequences' KV. Rows of one sequence
-     * must continue that sequence without a gap.
+     * Computes all rows as one batch and appends them to the KV cache. The rows of a sequence must
+     * continue it without a gap.
      *
-     * @throws StageException if the library refuses the batch; the KV of its sequences is then
-     *     unknown and the caller must truncate or release them
-     * @throws StageLostException if it will refuse all others, too
+     * @throws StageException if the library rejects the batch; the KV state of its sequences is
+     *     then undefined and the caller must truncate or release them
+     * @throws StageLostException if all later batches will fail too
      */
     void compute(BatchInput rows) throws StageException;
 
-    /** Whether there is any use in {@link #anticipate}. */
-    default boolean anticipates() {
+    /** Returns true if {@link #computeEarly} is worth calling. */
+    default boolean supportsEarlyStart() {
         return false;
     }
 
     /**
-     * Begins the next row of {@code sequence} before it is known what it holds: makes ready what
-     * depends on its place alone, asks {@code source} for the rest, and computes it then as {@link
-     * #compute} would.
+     * Starts the next row of {@code sequence} before its input is known. Prepares everything that
+     * depends only on the position, obtains the input from {@code source}, and then computes the
+     * row as {@link #compute} would.
      *
-     * @param source waits, on the caller's thread, for the row's token or hidden state and writes
-     *     it to row 0 of the rows it is given; false if it does not come. Not asked at all where
-     *     the row cannot be begun. It must not change what a sequence holds
-     * @param made is told, on the caller's thread, as soon as results can be had, how many
-     *     nanoseconds the row was computed; perhaps before all is tidied up, so it must not change
-     *     what a sequence holds either
-     * @return whether the row was computed; if not, all is as it was
-     * @throws StageException if the library refuses the row that came, as in {@link #compute}
+     * @param source blocks on the caller's thread until the token or hidden state arrives and
+     *     writes it to row 0 of its argument; returns false if none arrives. Not called if the row
+     *     cannot be started. Must not modify any sequence
+     * @param onResult called on the caller's thread with the compute time in nanoseconds as soon as
+     *     the results are readable. Cleanup may still be pending, so it must not modify any
+     *     sequence either
+     * @return true if the row was computed; otherwise no state has changed
+     * @throws StageException if the library rejects the row, as in {@link #compute}
      */
-    default boolean anticipate(int sequence, Predicate<BatchInput> source, LongConsumer made)
+    default boolean computeEarly(int sequence, Predicate<BatchInput> source, LongConsumer onResult)
             throws StageException {
         return false;
     }
 
     /**
-     * Hidden states of the last {@link #compute}, F32, {@code count × width}, in row order. Valid
-     * until the next call. Not for the tail.
+     * Returns the hidden states of the last {@link #compute}: F32, {@code count × width}, in row
+     * order. Valid until the next call. Not available at the tail.
      */
     MemorySegment hiddenStates();
 
     /**
-     * Logits of one row of the last {@link #compute} that wanted them: {@code vocabulary} F32. Tail
-     * only.
+     * Returns the logits of a row of the last {@link #compute} that requested them: {@code
+     * vocabulary} F32 values. Tail only.
      */
     MemorySegment logits(int row);
 
     /**
-     * The hidden state of such a row behind the output norm, {@code width} F32; the batch must have
-     * wanted it ({@link BatchInput#wantNormed}). Valid until the next call. Tail only.
+     * Returns the hidden state of a row with logits after the output norm: {@code width} F32
+     * values. The batch must have called {@link BatchInput#requestEmbeddings}. Valid until the next
+     * call. Tail only.
      *
-     * @throws IllegalStateException if it was not to be had
+     * @throws IllegalStateException if it is not available
      */
-    default MemorySegment normed(int row) {
+    default MemorySegment embedding(int row) {
         throw new IllegalStateException("this stage hands out no embeddings");
     }
 
     /**
-     * Forgets all positions of {@code sequence} from {@code position} on.
+     * Removes all positions of {@code sequence} from {@code position} on.
      *
-     * @return how many it holds then; of those before {@code position} a {@link #recurrent} stage
-     *     may have to forget some or all
+     * @return the remaining length; a {@link #recurrent} stage may also have to remove some or all
+     *     earlier positions
      */
     int truncate(int sequence, int position);
 
     /**
      * Makes {@code to}, which must be empty, share the first {@code end} positions of {@code from}.
      *
-     * @return false if it cannot, being {@link #recurrent}: {@code to} is still empty
+     * @return false if a {@link #recurrent} stage cannot do so; {@code to} is then still empty
      */
     boolean copyPrefix(int from, int to, int end);
 
     /**
-     * Takes the KV of {@code sequence} out of the cache, where every sequence slows the others; it
-     * is empty then.
+     * Moves the KV state of {@code sequence} out of the cache, where it slows down other sequences,
+     * and leaves the sequence empty.
      *
-     * @return null if it holds nothing, would take more than {@code mostBytes}, or cannot leave: it
-     *     stays as it was
+     * @return null if the sequence is empty, exceeds {@code maxBytes} or cannot be offloaded; it is
+     *     then unchanged
      */
-    @Nullable OffloadedKv park(int sequence, long mostBytes);
+    @Nullable OffloadedKv offload(int sequence, long maxBytes);
 
     /**
-     * Puts KV of this stage back into {@code sequence}, which must be empty; what was parked stays
-     * as it is and may be closed.
+     * Copies KV state offloaded by this stage into {@code sequence}, which must be empty. The
+     * offloaded state is unchanged and may be closed afterwards.
      *
-     * @return false if the cache has no room for it in one piece: the sequence is empty then
+     * @return false if the cache has no contiguous space for it; the sequence then stays empty
      */
-    boolean unpark(OffloadedKv parked, int sequence);
+    boolean restore(OffloadedKv offloaded, int sequence);
 
     /**
-     * How the pieces of parked KV are written. A stage can read what another of the same model,
-     * span and format has parked.
+     * Identifies the serialization format of offloaded KV state. Stages with the same model, span
+     * and format can read each other's state.
      */
     String kvFormat();
 
     /**
-     * KV that another stage of the same model, span and format has parked, to be unparked here. Its
-     * pieces are looked at: what was not written by such a stage is refused.
+     * Imports KV state offloaded by another stage with the same model, span and format, so that it
+     * can be restored here. Data that such a stage cannot have written is rejected.
      *
-     * @param positions how many positions it is said to hold
-     * @param pieces all of its bytes, in order
-     * @return null if the pieces are not what they should be
+     * @param positions the number of positions that the sender claims
+     * @param chunks the complete serialized state, in order
+     * @return null if the data is invalid
      */
-    @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces);
+    @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> chunks);
 
-    /** Opens a sampler over this stage's vocabulary. Tail only. */
-    TokenSampler sampler(Sampling sampling);
+    /** Creates a sampler over this stage's vocabulary. Tail only. */
+    TokenSampler newSampler(Sampling sampling);
 
     @Override
     void close();

@@ -29,11 +29,11 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * All that a stage does, without its thread: takes messages in, computes one batch at a time, sends
- * results on. The engine calls it from its one thread; a simulation calls it from its loop.
+ * A stage's logic without a thread: handles messages, computes one batch at a time and forwards the
+ * results. Driven by the engine's single thread, or by a simulation's loop.
  */
 final class StageCore {
-    private static final long ORPHAN_NANOS =
+    private static final long ORPHAN_TIMEOUT_NANOS =
             TimeUnit.MILLISECONDS.toNanos(EngineLimits.ORPHAN_MILLIS);
 
     private final StageShape shape;
@@ -42,19 +42,21 @@ final class StageCore {
     private final StageMetrics meter;
     private final Outbox outbox;
     private final SessionTable table;
-    private final BatchScheduler batches;
-    private final GenerationManager heads;
+    private final BatchScheduler scheduler;
+    private final GenerationManager generations;
     private final Admission admission;
-    private final BatchExecutor work;
+    private final BatchExecutor executor;
     private final ReplayHandler replay;
     private final RouteRepairer repairs;
-    private final SessionCloser ends;
-    private final KvTransferSender giving;
-    private final KvTransferReceiver taking;
-    private final MigrationRequester handOver;
+    private final SessionCloser closer;
+    private final KvTransferSender kvSender;
+    private final KvTransferReceiver kvReceiver;
+    private final MigrationRequester migration;
 
     /**
-     * @param nanoClock the clock of timeouts and timestamps
+     * Creates the core for a loaded stage.
+     *
+     * @param nanoClock the clock for timeouts and timestamps
      * @param hardwareClock measures how long batches take
      */
     StageCore(
@@ -63,134 +65,146 @@ final class StageCore {
             Links links,
             EngineLimits limits,
             LogStorage logs,
-            BatchPolicy wanted,
+            BatchPolicy requested,
             StageMetrics meter,
             LongSupplier nanoClock,
             LongSupplier hardwareClock,
             RouteRepairer.RouteRequester routes) {
         Stage stage = loaded.stage();
-        // To be rid of a wrong guess such a stage would compute everything again.
-        BatchPolicy policy = stage.recurrent() ? wanted.withDrafts(0) : wanted;
+        // A recurrent stage would have to recompute everything to roll back a rejected draft token.
+        BatchPolicy policy = stage.recurrent() ? requested.withDrafts(0) : requested;
         this.shape = stage.shape();
         this.limits = limits;
         this.nanoClock = nanoClock;
         this.meter = meter;
         this.outbox = new Outbox(links);
         this.table = new SessionTable(stage, limits, logs, meter);
-        this.batches = new BatchScheduler(stage, policy, rows, hardwareClock);
+        this.scheduler = new BatchScheduler(stage, policy, rows, hardwareClock);
         this.admission = new Admission(table, shape, limits);
         this.replay = new ReplayHandler(outbox, meter, limits, policy);
-        this.heads = new GenerationManager(loaded.vocabulary(), policy, limits);
-        this.work =
+        this.generations = new GenerationManager(loaded.vocabulary(), policy, limits);
+        this.executor =
                 new BatchExecutor(
                         stage,
                         rows,
                         table,
-                        batches,
+                        scheduler,
                         new BatchOutputSender(stage, outbox),
-                        heads,
+                        generations,
                         meter,
                         nanoClock,
                         hardwareClock,
                         this::accept,
-                        this::refused);
-        this.giving = new KvTransferSender(table, batches, outbox, stage, limits);
-        this.taking = new KvTransferReceiver(table, stage, outbox, replay, meter, limits);
-        this.ends = new SessionCloser(table, batches, outbox, heads, admission, giving, nanoClock);
-        this.handOver = new MigrationRequester(table, outbox, heads);
+                        this::onComputeFailed);
+        this.kvSender = new KvTransferSender(table, scheduler, outbox, stage, limits);
+        this.kvReceiver = new KvTransferReceiver(table, stage, outbox, replay, meter, limits);
+        this.closer =
+                new SessionCloser(
+                        table, scheduler, outbox, generations, admission, kvSender, nanoClock);
+        this.migration = new MigrationRequester(table, outbox, generations);
         this.repairs =
                 new RouteRepairer(
                         table,
-                        batches,
+                        scheduler,
                         outbox,
-                        heads,
+                        generations,
                         meter,
                         limits,
                         routes,
                         session -> feed(session, nanoClock.getAsLong()));
     }
 
-    /** Takes a message from a peer. */
+    /** Handles a message from a peer. */
     void accept(StageMessage message, long arrivedNanos) {
         switch (message) {
             case Open open -> onOpen(open);
             case Frames(List<Frame> frames) ->
                     frames.forEach(frame -> onFrame(frame, arrivedNanos));
             case Tokens(List<Token> tokens) -> onTokens(tokens, arrivedNanos);
-            case Progress progress -> ifKnown(progress, s -> onProgress(s, progress, arrivedNanos));
-            case ResendRequest need -> // no sign of life: who asks may itself have been left behind
-                    ifKnown(need, s -> resend(s, need.position(), nanoClock.getAsLong()));
-            case Close close -> ends.closed(close);
-            case Failed failed -> ifKnown(failed, s -> onFailed(s, failed));
+            case Progress progress ->
+                    ifCurrent(progress, s -> onProgress(s, progress, arrivedNanos));
+            case ResendRequest
+                            need -> // not counted as activity: the requester may itself be orphaned
+                    ifCurrent(need, s -> resend(s, need.position(), nanoClock.getAsLong()));
+            case Close close -> closer.onClose(close);
+            case Failed failed -> ifCurrent(failed, s -> onFailed(s, failed));
             case Leaving leaving ->
-                    ifKnown(
+                    ifCurrent(
                             leaving,
-                            s -> repairs.leaves(s, leaving.workerId(), nanoClock.getAsLong()));
+                            s ->
+                                    repairs.onWorkerLeaving(
+                                            s, leaving.workerId(), nanoClock.getAsLong()));
             case Probe probe -> onProbe(probe);
-            case ProbeResponse answer -> ifKnown(answer, s -> repairs.probeAnswered(s, answer));
-            case KvRequest wanted -> giving.wanted(wanted, nanoClock.getAsLong());
-            case KvChunk part -> ifKnown(part, s -> taking.came(s, part, nanoClock.getAsLong()));
+            case ProbeResponse answer -> ifCurrent(answer, s -> repairs.onProbeAnswer(s, answer));
+            case KvRequest requested -> kvSender.onRequest(requested, nanoClock.getAsLong());
+            case KvChunk part ->
+                    ifCurrent(part, s -> kvReceiver.onPart(s, part, nanoClock.getAsLong()));
         }
     }
 
-    /** Runs a generation from this head; its sink hears if that cannot be. */
-    void start(GenerationStart wanted) {
-        Ticket ticket = wanted.ticket().ticket();
-        StageSession known = table.known(ticket.session());
-        GenerationStart start = GenerationManager.goingOn(wanted, known);
-        Problem problem = heads.fault(start, shape);
+    /** Starts a generation on this head, or reports to its sink why it cannot. */
+    void start(GenerationStart requested) {
+        Ticket ticket = requested.ticket().ticket();
+        StageSession existing = table.findIncludingCached(ticket.session());
+        GenerationStart start = GenerationManager.resumeIfSameTurn(requested, existing);
+        Problem problem = generations.validate(start, shape);
         if (problem == null) {
-            problem = known == null ? admission.refusal(ticket, 0) : heads.older(known, ticket);
+            problem =
+                    existing == null
+                            ? admission.checkAdmission(ticket, 0)
+                            : generations.checkNewerEpoch(existing, ticket);
         }
         if (problem != null) {
-            GenerationManager.refuse(start, problem);
+            GenerationManager.reject(start, problem);
             return;
         }
         long now = nanoClock.getAsLong();
-        Open open = heads.opening(start, known, known == null ? table.beginning(start) : null);
-        StageSession session = known;
+        Open open =
+                generations.createOpen(
+                        start, existing, existing == null ? table.findSharedPrefix(start) : null);
+        StageSession session = existing;
         if (session == null) {
-            openNext(open);
+            forwardOpen(open);
             session = table.open(open, now);
         } else if (takeOver(session, open)) {
-            openNext(open);
-            session.wake();
+            forwardOpen(open);
+            session.restoreKv();
         } else {
-            GenerationManager.refuse(start, admission.noRoom(ticket));
+            GenerationManager.reject(start, admission.noCapacity(ticket));
             return;
         }
-        HeadGeneration generation = heads.generation(start, session.held(), now);
-        session.drive(generation);
-        heads.tell(session, HeadGeneration::begin);
+        HeadGeneration generation = generations.createGeneration(start, session.held(), now);
+        session.attachGeneration(generation);
+        generations.withGeneration(session, HeadGeneration::begin);
         feed(session, now);
     }
 
-    /** Nobody wants this generation, as it was started in {@code epoch}, any more. */
+    /** Cancels the generation that was started in {@code epoch}. */
     void cancel(SessionId id, int epoch) {
         StageSession session = table.find(id);
         HeadGeneration generation = session == null ? null : session.generation();
-        if (session != null && generation != null && generation.startedIn() == epoch) {
-            heads.tell(session, HeadGeneration::cancel);
+        if (session != null && generation != null && generation.startEpoch() == epoch) {
+            generations.withGeneration(session, HeadGeneration::cancel);
             feed(session, nanoClock.getAsLong());
         }
     }
 
     /**
-     * A link broke. A head repairs the routes that have the worker behind it; any other stage tells
-     * the heads, and keeps what it holds for a while. It tells a head once of each loss on a route:
-     * where the way to the head is lost too, saying so comes back here as another loss, and two
-     * lost heads would be told of each other without end.
+     * Handles a broken link. A head repairs the routes that use the worker; any other stage
+     * notifies the heads and keeps its KV cache for a while. Each loss is reported only once per
+     * route: if the head is unreachable too, the report comes back as another loss, and two lost
+     * heads would be notified of each other forever.
      */
-    void peerLost(String workerId, String reason) {
+    void onPeerLost(String workerId, String reason) {
         Problem problem = RouteRepairer.lostProblem(workerId, reason);
         long now = nanoClock.getAsLong();
         for (StageSession session : table.all()) {
-            taking.lost(session, workerId, now);
+            kvReceiver.onPeerLost(session, workerId, now);
             if (session.generation() != null) {
-                repairs.lost(session, workerId, problem, now);
-            } else if (session.gift() == null
-                    && session.needs(workerId)
-                    && session.orphan(workerId, now)) {
+                repairs.onWorkerLost(session, workerId, problem, now);
+            } else if (session.outgoingTransfer() == null
+                    && session.dependsOn(workerId)
+                    && session.markPeerLost(workerId, now)) {
                 RouteStage head = session.ticket().head();
                 if (!head.workerId().equals(workerId)) {
                     Failed failed = new Failed(session.id(), session.epoch(), problem, workerId);
@@ -200,298 +214,314 @@ final class StageCore {
         }
     }
 
-    /** What asking for another route came to. */
-    void rerouted(SessionId id, RerouteResult answer) {
+    /** Handles the result of a request for a replacement route. */
+    void onRerouted(SessionId id, RerouteResult result) {
         StageSession session = table.find(id);
         if (session != null) {
-            repairs.answered(session, answer, nanoClock.getAsLong());
+            repairs.onRerouteResult(session, result, nanoClock.getAsLong());
         }
     }
 
-    /** A session's generation may have the drafts that it waits for. */
-    void drafted(SessionId id) {
+    /** Resumes a generation that was waiting for draft tokens. */
+    void onDraftReady(SessionId id) {
         StageSession session = table.find(id);
         if (session != null) {
             feed(session, nanoClock.getAsLong());
         }
     }
 
-    /** Lets no new sessions in from here on. */
+    /** Stops accepting new sessions and clears the prefix cache. */
     void drain() {
         admission.drain();
-        table.dropResting();
+        table.clearCache();
     }
 
-    /** So much lent memory is to spare for sessions that rest. */
-    void spare(long bytes) {
-        table.spare(bytes);
+    /** Sets the lent memory that cached sessions may use. */
+    void setSpareBytes(long bytes) {
+        table.setSpareBytes(bytes);
     }
 
-    /** Has the sessions that run here led elsewhere, from here on, where there is anywhere. */
+    /** Starts migrating running sessions to other workers, where there are any. */
     void leave() {
-        handOver.begin(nanoClock.getAsLong());
+        migration.start(nanoClock.getAsLong());
     }
 
-    /** Looks after what time has made of sessions. */
+    /** Runs all timeouts and retries. */
     void tick() {
         long now = nanoClock.getAsLong();
-        long idleNanos = limits.idleNanos(meter.slowestBatchNanos(now));
+        long idleNanos = limits.idleTimeoutNanos(meter.slowestBatchNanos(now));
         table.expire(now);
-        handOver.look(now);
+        migration.tick(now);
         for (StageSession session : table.all()) {
-            OutgoingKvTransfer gift = session.gift();
-            if (gift != null) {
-                giving.look(session, gift, now);
+            OutgoingKvTransfer transfer = session.outgoingTransfer();
+            if (transfer != null) {
+                kvSender.tick(session, transfer, now);
                 continue;
             }
-            taking.look(session, now);
-            if (replay.goesOn(session)) {
-                resend(session, session.behind().resendFrom(), now);
+            kvReceiver.tick(session, now);
+            if (replay.canContinue(session)) {
+                resend(session, session.downstreamState().resendFrom(), now);
             }
             if (session.generation() != null) {
-                repairs.look(session, now);
-                heads.tell(session, generation -> generation.checkStall(now));
+                repairs.tick(session, now);
+                generations.withGeneration(session, generation -> generation.checkStall(now));
                 feed(session, now);
-            } else if (now - session.activeNanos() > idleNanos
-                    || session.abandoned(now, limits.stretch(ORPHAN_NANOS))) {
-                ends.end(session, null, 0);
-            } else if (session.asked() != FrameRules.NOTHING_ASKED) {
-                replay.ask(session, session.asked(), now);
+            } else if (now - session.lastActiveNanos() > idleNanos
+                    || session.isAbandoned(now, limits.scaleTimeout(ORPHAN_TIMEOUT_NANOS))) {
+                closer.end(session, null, 0);
+            } else if (session.requestedFrom() != FrameRules.NO_REQUEST) {
+                replay.requestFrom(session, session.requestedFrom(), now);
             }
         }
     }
 
-    /** Whether a batch can be computed. */
-    boolean ready() {
-        return !batches.empty();
+    /** True if a batch can be computed. */
+    boolean hasWork() {
+        return !scheduler.isEmpty();
     }
 
     List<StageSession> sessions() {
         return table.all();
     }
 
-    List<StageSession> resting() {
-        return table.resting();
+    List<StageSession> cachedSessions() {
+        return table.cachedSessions();
     }
 
-    /** When idle: how long there is nothing to look after. */
+    /** Returns how long an idle stage may sleep before a cached session expires. */
     long idleNanos() {
         return table.nanosToExpiry(nanoClock.getAsLong());
     }
 
     int waitingRows() {
-        return batches.waitingRows();
+        return scheduler.waitingRows();
     }
 
-    /** How batches are computed. */
-    BatchExecutor work() {
-        return work;
+    BatchExecutor executor() {
+        return executor;
     }
 
-    /** What can wait until no rows do. */
-    void rest() {
-        heads.tellReaders();
+    /** Runs work that was deferred while rows were waiting. */
+    void onIdle() {
+        generations.emitPending();
     }
 
-    /** Ends everything without success. */
+    /** Fails all running sessions and clears the prefix cache. */
     void failAll(Problem problem) {
         for (StageSession session : table.all()) {
-            ends.fail(session, problem, session.self().workerId(), null);
+            closer.fail(session, problem, session.self().workerId(), null);
         }
-        table.dropResting();
+        table.clearCache();
     }
 
     private void onOpen(Open open) {
         Ticket ticket = open.ticket().ticket();
-        StageSession known = table.known(ticket.session());
-        if (known != null
-                && ticket.epoch() == known.epoch()
-                && known.upstream() != null
-                && !known.resting()) {
-            if (known.arrival() == null) {
-                replay.report(known, nanoClock.getAsLong()); // said twice: the answer is the same
+        StageSession existing = table.findIncludingCached(ticket.session());
+        if (existing != null
+                && ticket.epoch() == existing.epoch()
+                && existing.upstream() != null
+                && !existing.isCached()) {
+            if (existing.incomingTransfer() == null) {
+                replay.reportHeld(
+                        existing, nanoClock.getAsLong()); // duplicate Open: repeat the reply
             }
             return;
         }
-        boolean older = known != null && known.hasSeen(ticket.epoch());
-        if (older || shape.head() || open.stage() < 1 || open.stage() >= ticket.stages().size()) {
-            // A head opens its sessions itself; nobody else does.
-            meter.dropped.incrementAndGet();
+        boolean stale = existing != null && existing.isStaleEpoch(ticket.epoch());
+        if (stale || shape.isHead() || open.stage() < 1 || open.stage() >= ticket.stages().size()) {
+            // Only the head itself opens a head's sessions.
+            meter.droppedMessages.incrementAndGet();
             return;
         }
-        if (known != null && known.gift() != null && known.kv().isParked()) {
-            ends.free(known); // it has come back, but what it held is on its way elsewhere
-            known = null;
+        if (existing != null
+                && existing.outgoingTransfer() != null
+                && existing.kv().isOffloaded()) {
+            closer.free(
+                    existing); // the session returned, but its KV cache is being transferred away
+            existing = null;
         }
         long now = nanoClock.getAsLong();
         Problem problem =
-                known == null
-                        ? admission.open(open, now, this::openNext)
-                        : admission.reopen(known, open, now, this::openNext);
+                existing == null
+                        ? admission.open(open, now, this::forwardOpen)
+                        : admission.reopen(existing, open, now, this::forwardOpen);
         if (problem == null) {
             StageSession opened = table.find(ticket.session());
-            if (opened != null && opened.renewed()) {
-                opened.wake();
-                batches.forget(opened);
-                taking.opened(opened, open, now);
+            if (opened != null && opened.isRenewedRoute()) {
+                opened.restoreKv();
+                scheduler.remove(opened);
+                kvReceiver.onReopened(opened, open, now);
             }
             return;
         }
-        if (known != null) {
-            ends.free(known);
+        if (existing != null) {
+            closer.free(existing);
         }
         String self = ticket.stages().get(open.stage()).workerId();
         outbox.send(ticket.head(), new Failed(ticket.session(), ticket.epoch(), problem, self));
     }
 
     /**
-     * The stage behind is told before a long chat is brought back here, so that all stages do that
-     * at the same time.
+     * Forwards the {@code Open} before a long chat's KV cache is restored here, so that all stages
+     * restore in parallel.
      */
-    private void openNext(Open open) {
+    private void forwardOpen(Open open) {
         List<RouteStage> route = open.ticket().ticket().stages();
         int next = open.stage() + 1;
         if (next < route.size()) {
-            outbox.send(route.get(next), open.behind());
+            outbox.send(route.get(next), open.forNextStage());
         }
     }
 
     private void onFrame(Frame frame, long arrivedNanos) {
-        StageSession session = known(frame.session(), frame.epoch());
+        StageSession session = findCurrent(frame.session(), frame.epoch());
         if (session == null || session.upstream() == null) {
             return;
         }
         session.touch(arrivedNanos);
-        Problem problem = FrameTensors.problem(frame, shape, session);
+        Problem problem = FrameTensors.validate(frame, shape, session);
         if (problem != null) {
             RouteStage sender = session.ticket().stages().get(session.index() - 1);
-            ends.fail(session, problem, sender.workerId(), null);
+            closer.fail(session, problem, sender.workerId(), null);
             return;
         }
         switch (FrameRules.onFrame(
                 session.epoch(),
                 session.end(),
-                session.asked(),
+                session.requestedFrom(),
                 frame.epoch(),
                 frame.firstPosition())) {
             case FrameRules.Compute _ -> {
-                int fits = session.drafts().wrongFrom(frame);
-                if (fits == frame.firstPosition() && session.accept(frame, arrivedNanos)) {
-                    batches.ready(session);
+                int validEnd = session.drafts().firstMismatch(frame);
+                if (validEnd == frame.firstPosition() && session.accept(frame, arrivedNanos)) {
+                    scheduler.markReady(session);
                 } else {
-                    int lacking = Math.min(fits, session.end());
-                    replay.ask(session, lacking, nanoClock.getAsLong());
+                    int missingFrom = Math.min(validEnd, session.end());
+                    replay.requestFrom(session, missingFrom, nanoClock.getAsLong());
                 }
             }
             case FrameRules.RequestFrom(int position) ->
-                    replay.ask(session, position, nanoClock.getAsLong());
-            case FrameRules.Wait _ -> meter.waited.incrementAndGet();
-            case FrameRules.Stale _ -> meter.dropped.incrementAndGet();
+                    replay.requestFrom(session, position, nanoClock.getAsLong());
+            case FrameRules.Wait _ -> meter.gapDroppedFrames.incrementAndGet();
+            case FrameRules.Stale _ -> meter.droppedMessages.incrementAndGet();
         }
     }
 
     private void onTokens(List<Token> tokens, long arrivedNanos) {
         for (int i = 0; i < tokens.size(); i++) {
             Token token = tokens.get(i);
-            StageSession session = known(token.session(), token.epoch());
+            StageSession session = findCurrent(token.session(), token.epoch());
             if (session == null) {
                 continue;
             }
-            hear(session, token);
+            deliverToken(session, token);
             int next = i + 1;
             if (next == tokens.size() || !tokens.get(next).session().equals(token.session())) {
-                feed(session, arrivedNanos); // not before it has heard all that the trip brought
+                feed(session, arrivedNanos); // only after all tokens of this round trip
             }
         }
     }
 
-    /** Tells a generation of its token, but does not feed what it has next. */
-    void hear(StageSession session, Token token) {
-        meter.came(session, token);
-        heads.tell(session, head -> head.onToken(token, nanoClock.getAsLong()));
-        heads.tellLater(session);
+    /** Passes a token to its generation without feeding the next rows. */
+    void deliverToken(StageSession session, Token token) {
+        meter.onToken(session, token);
+        generations.withGeneration(session, head -> head.onToken(token, nanoClock.getAsLong()));
+        generations.scheduleEmit(session);
     }
 
     private void onProgress(StageSession session, Progress progress, long arrivedNanos) {
-        heads.tell(session, head -> head.onProgress(progress.position(), nanoClock.getAsLong()));
+        generations.withGeneration(
+                session, head -> head.onProgress(progress.position(), nanoClock.getAsLong()));
         feed(session, arrivedNanos);
     }
 
     private void resend(StageSession session, int position, long nowNanos) {
-        if (!replay.answer(session, position, nowNanos)) {
-            heads.tell(session, head -> head.rewind(position));
+        if (!replay.resendFrom(session, position, nowNanos)) {
+            generations.withGeneration(session, head -> head.rewind(position));
             feed(session, nowNanos);
         }
     }
 
     private void onFailed(StageSession session, Failed failed) {
         long now = nanoClock.getAsLong();
-        repairs.failed(session, failed, now);
+        repairs.onStageFailed(session, failed, now);
         feed(session, now);
     }
 
     private void onProbe(Probe probe) {
         Ticket ticket = probe.ticket().ticket();
-        ProbeResponse answer = RouteRepairer.answer(probe, table.find(ticket.session()), meter);
+        ProbeResponse answer =
+                RouteRepairer.probeAnswer(probe, table.find(ticket.session()), meter);
         outbox.send(ticket.head(), answer);
     }
 
-    private void ifKnown(StageMessage.SessionMessage message, Consumer<StageSession> what) {
-        StageSession session = known(message.session(), message.epoch());
+    private void ifCurrent(StageMessage.SessionMessage message, Consumer<StageSession> action) {
+        StageSession session = findCurrent(message.session(), message.epoch());
         if (session != null) {
-            what.accept(session);
+            action.accept(session);
         }
     }
 
-    /** The session a message is for; null, and counted, if it is not here on this route. */
-    private @Nullable StageSession known(SessionId id, int epoch) {
+    /**
+     * Returns the session that a message is for; null, counted as dropped, if it is not active here
+     * in this epoch.
+     */
+    private @Nullable StageSession findCurrent(SessionId id, int epoch) {
         StageSession session = table.find(id);
-        if (session == null || session.epoch() != epoch || session.gift() != null) {
-            meter.dropped.incrementAndGet();
+        if (session == null || session.epoch() != epoch || session.outgoingTransfer() != null) {
+            meter.droppedMessages.incrementAndGet();
             return null;
         }
         return session;
     }
 
     /**
-     * Puts the rows a generation has next before its own stage, or ends the session if it is over.
+     * Queues a generation's next rows on its own stage, or ends the session if the generation is
+     * over.
      */
     void feed(StageSession session, long arrivedNanos) {
         HeadGeneration generation = session.generation();
         if (generation == null) {
             return;
         }
-        if (generation.over()) {
+        if (generation.isDone()) {
             meter.drafts.addAndGet(generation.drafts());
-            meter.draftsRight.addAndGet(generation.draftsRight());
-            ends.endEverywhere(session);
+            meter.draftsAccepted.addAndGet(generation.draftsAccepted());
+            closer.endEverywhere(session);
             return;
         }
-        int drafts = heads.mostDrafts(table.all().size(), session);
-        for (Chunk next = generation.next(drafts, arrivedNanos);
+        int drafts = generations.maxDrafts(table.all().size(), session);
+        for (Chunk next = generation.nextChunk(drafts, arrivedNanos);
                 next != null;
-                next = generation.next(drafts, arrivedNanos)) {
+                next = generation.nextChunk(drafts, arrivedNanos)) {
             if (session.accept(GenerationManager.frame(session, next), arrivedNanos)) {
-                batches.ready(session);
-            } else { // drafts that this stage had no room for, or more had to be forgotten
+                scheduler.markReady(session);
+            } else { // draft tokens did not fit in this stage, or it had to truncate further
                 generation.rewind(session.end());
             }
         }
     }
 
-    private void refused(BatchSlice slice, Exception why) {
+    private void onComputeFailed(BatchSlice slice, Exception cause) {
         StageSession session = slice.session();
-        ends.fail(session, BatchOutputSender.refusal(slice, why), session.self().workerId(), null);
+        closer.fail(
+                session,
+                BatchOutputSender.toProblem(slice, cause),
+                session.self().workerId(),
+                null);
     }
 
-    /** Goes over to a newer route that a coordinator has opened here; false without room. */
-    private boolean takeOver(StageSession known, Open open) {
+    /**
+     * Moves a session to a newer route that a coordinator opened here; false if capacity is
+     * lacking.
+     */
+    private boolean takeOver(StageSession existing, Open open) {
         Problem replaced =
                 Problem.of(Problem.Kind.CANCELLED, "A newer route has taken the session over.");
-        heads.tell(known, generation -> generation.fail(replaced, ""));
-        batches.forget(known);
-        if (!table.reroute(known, open)) {
-            ends.free(known);
+        generations.withGeneration(existing, generation -> generation.fail(replaced, ""));
+        scheduler.remove(existing);
+        if (!table.reroute(existing, open)) {
+            closer.free(existing);
             return false;
         }
         return true;

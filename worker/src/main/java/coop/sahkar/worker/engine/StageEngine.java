@@ -14,25 +14,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A loaded shard at work. One platform thread loads it, owns it and closes it; everybody else talks
- * to it through its mailbox. It takes what waits there, computes one batch from the rows of all
- * sessions, sends what that made, and looks again; it sleeps only when there is nothing to compute.
+ * Runs one loaded shard. A single platform thread loads, owns and closes it; all other threads use
+ * its mailbox. The loop drains the mailbox, computes one batch from the rows of all sessions and
+ * sends the outputs; it sleeps only when there is nothing to compute.
  */
 public final class StageEngine extends EngineInbox implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(StageEngine.class);
 
-    /** How often time is looked at: stalls, idle sessions, unanswered questions. */
+    /** Interval for checking stalls, idle sessions and unanswered requests. */
     static final long TICK_MILLIS = 50;
 
     private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(TICK_MILLIS);
 
-    /**
-     * How often the way of a message is gone through meanwhile; it stays in caches about so long.
-     */
-    private static final long REHEARSE_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
+    /** While spinning, the send path is exercised this often to keep it in the CPU caches. */
+    private static final long WARM_LINKS_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
 
-    /** So that others who wait for this processor get it. */
-    private static final int TURNS_BETWEEN_YIELDS = 16;
+    /** Yielding lets other threads that wait for this CPU run. */
+    private static final int SPINS_PER_YIELD = 16;
 
     /** The longest sleep while a prefix is cached: the injected clock may jump past its expiry. */
     private static final long MAX_IDLE_NANOS = TimeUnit.SECONDS.toNanos(1);
@@ -40,8 +38,8 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     /** Times batches and paces the loop, which must keep turning when the injected clock stops. */
     private static final Time HARDWARE = Time.system();
 
-    /** With a single processor, staying awake would take it from whoever computes. */
-    private static final boolean MAY_WATCH = Runtime.getRuntime().availableProcessors() >= 2;
+    /** On a single CPU, spinning would starve the thread that computes. */
+    private static final boolean CAN_SPIN = Runtime.getRuntime().availableProcessors() >= 2;
 
     private final Time time;
     private final String name;
@@ -53,32 +51,34 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     private final EngineListener listener;
 
     private final StageMetrics meter;
-    private final SpinWaitPolicy rhythm = new SpinWaitPolicy();
+    private final SpinWaitPolicy spinPolicy = new SpinWaitPolicy();
     private final CompletableFuture<StageShape> shape = new CompletableFuture<>();
     private final CompletableFuture<@Nullable Vocabulary> vocabulary = new CompletableFuture<>();
     private final Thread thread;
 
-    /** Out of the mailbox and not looked at yet. The engine's thread only. */
-    private final ArrayDeque<EngineEvent> taken = new ArrayDeque<>();
-
-    /** Whether it has waited awake for the message that it looks for. The engine's thread only. */
-    private boolean awake;
-
-    private long mailNanos;
-
-    private volatile EngineState state = EngineState.LOADING;
-    private volatile boolean attentive;
+    /** Events taken from the mailbox but not yet handled. Confined to the engine's thread. */
+    private final ArrayDeque<EngineEvent> pending = new ArrayDeque<>();
 
     /**
-     * Prepares an engine; {@link #launch} sets it to work.
+     * True if the engine has already spun for the awaited message. Confined to the engine's thread.
+     */
+    private boolean hasSpun;
+
+    private long lastPollNanos;
+
+    private volatile EngineState state = EngineState.LOADING;
+    private volatile boolean spinning;
+
+    /**
+     * Creates an engine; call {@link #launch} to start it.
      *
      * @param name for the thread and the log
      * @param factory loads the shard, on the engine's thread
-     * @param links the way to other stages
-     * @param logs where it keeps what it has sent
-     * @param listener hears of the engine's state
-     * @param rerouting where a head asks for other routes
-     * @param time the clock of all timeouts; its factor replaces that of {@code limits}
+     * @param links connections to other stages
+     * @param logs storage for boundary logs
+     * @param listener notified of state changes
+     * @param rerouting requests replacement routes for a head
+     * @param time the clock for all timeouts; its factor replaces that of {@code limits}
      */
     public StageEngine(
             String name,
@@ -103,7 +103,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         this.thread = Thread.ofPlatform().name("stage-" + name).daemon(true).unstarted(this::run);
     }
 
-    /** Starts the thread, which loads the shard and then serves. Once. */
+    /** Starts the thread, which loads the shard and then serves it. Call only once. */
     public void launch() {
         thread.start();
     }
@@ -116,7 +116,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         return shape.copy();
     }
 
-    /** The model's tokens, once the shard is loaded; null in it unless the stage is a head. */
+    /**
+     * Completes with the vocabulary once the shard is loaded, or with null if the stage has none.
+     */
     public CompletableFuture<@Nullable Vocabulary> vocabulary() {
         return vocabulary.copy();
     }
@@ -124,13 +126,13 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     @Override
     public boolean offer(StageMessage message) {
         long now = time.nanoTime();
-        vouch(message, meter, links, now);
+        answerProbeIfBusy(message, meter, links, now);
         return switch (mailbox.offer(new EngineEvent.FromPeer(message, now))) {
-            case TAKEN -> true;
+            case ACCEPTED -> true;
             case FULL -> false;
             case CLOSED -> {
-                // Holding the peer up would help nobody: the session is gone with the engine.
-                meter.dropped.incrementAndGet();
+                // Backpressure on the peer would be pointless: the session ended with the engine.
+                meter.droppedMessages.incrementAndGet();
                 yield true;
             }
         };
@@ -140,16 +142,16 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         return state;
     }
 
-    /** How the stage fares now; all zero until it is loaded. */
+    /** Returns the current statistics; all zero until the shard is loaded. */
     public StageStats stats() {
         boolean loaded = shape.isDone() && !shape.isCompletedExceptionally();
         int cells = loaded ? shape.join().kvCells() : 0;
-        return meter.read(cells, mailbox.queuedRows(), time.nanoTime());
+        return meter.snapshot(cells, mailbox.queuedRows(), time.nanoTime());
     }
 
     /**
-     * Fails what still runs with a sentence, frees the shard and waits for that, but no longer than
-     * {@link EngineLimits#closeMillis}.
+     * Fails all running sessions, frees the shard and waits for that, for at most {@link
+     * EngineLimits#closeTimeoutMillis}.
      */
     @Override
     public void close() {
@@ -157,7 +159,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         if (thread == Thread.currentThread() || thread.getState() == Thread.State.NEW) {
             return;
         }
-        long closeMillis = limits.stretch(limits.closeMillis());
+        long closeMillis = limits.scaleTimeout(limits.closeTimeoutMillis());
         try {
             if (!thread.join(Duration.ofMillis(closeMillis))) {
                 LOG.warn("{}: still computing after {} ms", name, closeMillis);
@@ -168,10 +170,10 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     }
 
     private void run() {
-        EngineState end = EngineState.STOPPED;
-        String why = "";
+        EngineState finalState = EngineState.STOPPED;
+        String failure = "";
         try {
-            enter(EngineState.LOADING, "");
+            transitionTo(EngineState.LOADING, "");
             LoadedStage loaded = factory.open();
             try (Stage stage = loaded.stage()) {
                 vocabulary.complete(loaded.vocabulary());
@@ -179,30 +181,30 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                 serve(loaded);
             }
         } catch (StageException | StageLostException e) {
-            end = EngineState.FAILED;
-            why = String.valueOf(e.getMessage());
-            notLoaded(e);
+            finalState = EngineState.FAILED;
+            failure = String.valueOf(e.getMessage());
+            failLoading(e);
         } catch (InterruptedException e) {
             LOG.info("{}: interrupted, ends", name);
-        } catch (Throwable e) { // one place for every fault of ours, whatever it is
+        } catch (Throwable e) { // single handler for all internal errors
             LOG.error("{}: the engine failed", name, e);
-            end = EngineState.FAILED;
-            why = "The stage engine met a fault of ours: " + e + ". See the worker's log.";
-            notLoaded(e);
+            finalState = EngineState.FAILED;
+            failure = "The stage engine met a fault of ours: " + e + ". See the worker's log.";
+            failLoading(e);
         }
-        refuseTheRest(end);
-        enter(end, why);
+        rejectPending(finalState);
+        transitionTo(finalState, failure);
     }
 
-    private void notLoaded(Throwable why) {
-        shape.completeExceptionally(why);
-        vocabulary.completeExceptionally(why);
+    private void failLoading(Throwable failure) {
+        shape.completeExceptionally(failure);
+        vocabulary.completeExceptionally(failure);
     }
 
     private void serve(LoadedStage loaded) throws InterruptedException {
         try (Arena arena = Arena.ofConfined()) {
-            StageShape size = loaded.stage().shape();
-            BatchInput rows = new BatchInput(arena, size.maxRows(), size.width());
+            StageShape stageShape = loaded.stage().shape();
+            BatchInput rows = new BatchInput(arena, stageShape.maxRows(), stageShape.width());
             StageCore core =
                     new StageCore(
                             loaded,
@@ -214,8 +216,8 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                             meter,
                             time::nanoTime,
                             HARDWARE::nanoTime,
-                            this::ask);
-            enter(EngineState.SERVING, "");
+                            this::requestRoute);
+            transitionTo(EngineState.SERVING, "");
             Problem stopped =
                     Problem.of(
                             Problem.Kind.WORKER_LOST,
@@ -232,37 +234,37 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         try {
             core.failAll(problem);
         } catch (RuntimeException e) {
-            // Not to hide the fault that brought the engine here.
+            // Must not mask the original failure.
             LOG.error("{}: some sessions could not be told of the end", name, e);
         }
     }
 
-    private void loop(StageCore core, EarlyDecode foresight) throws InterruptedException {
-        long ticked = HARDWARE.nanoTime();
+    private void loop(StageCore core, EarlyDecode earlyDecode) throws InterruptedException {
+        long lastTickNanos = HARDWARE.nanoTime();
         while (true) {
-            if (!watch(core, foresight) && !takeMail(core)) {
+            if (!spinForNextToken(core, earlyDecode) && !processMailbox(core)) {
                 return;
             }
             long now = HARDWARE.nanoTime();
-            if (now - ticked >= TICK_NANOS) {
-                ticked = now;
+            if (now - lastTickNanos >= TICK_NANOS) {
+                lastTickNanos = now;
                 core.tick();
             }
-            if (core.ready()) {
-                rhythm.computes(now);
-                core.work().compute();
+            if (core.hasWork()) {
+                spinPolicy.onComputeStart(now);
+                core.executor().compute();
             } else {
-                core.rest();
+                core.onIdle();
             }
         }
     }
 
-    /** Takes all that waits, and waits for it first if there is nothing to do; false at the end. */
-    private boolean takeMail(StageCore core) throws InterruptedException {
-        long wait = core.ready() ? 0 : core.sessions().isEmpty() ? idleNanos(core) : TICK_NANOS;
-        taken.addAll(mailbox.take(core.waitingRows(), wait));
-        while (!taken.isEmpty()) {
-            if (!accept(core, taken.removeFirst())) {
+    /** Handles all queued events, blocking first if there is no work; false once stopped. */
+    private boolean processMailbox(StageCore core) throws InterruptedException {
+        long wait = core.hasWork() ? 0 : core.sessions().isEmpty() ? idleNanos(core) : TICK_NANOS;
+        pending.addAll(mailbox.take(core.waitingRows(), wait));
+        while (!pending.isEmpty()) {
+            if (!accept(core, pending.removeFirst())) {
                 return false;
             }
         }
@@ -275,110 +277,110 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     }
 
     /**
-     * While the tokens of one session follow each other closely, looks for the next one instead of
-     * sleeping: to wake takes longer than all else between two stages, and a processor that slept
-     * computes slower for a while.
+     * Spins for the only session's next token while tokens are frequent. Waking a thread costs more
+     * than the rest of a hop, and a CPU that has slept computes more slowly for a while.
      *
-     * @return whether the next one came and was computed
+     * @return true if the token arrived and was computed
      */
-    private boolean watch(StageCore core, EarlyDecode foresight) {
-        long began = HARDWARE.nanoTime();
-        boolean waits = MAY_WATCH && !core.ready() && core.work().takeLone();
-        if (waits) {
-            rhythm.waits(began);
+    private boolean spinForNextToken(StageCore core, EarlyDecode earlyDecode) {
+        long startNanos = HARDWARE.nanoTime();
+        boolean soloDecode = CAN_SPIN && !core.hasWork() && core.executor().pollSoloDecode();
+        if (soloDecode) {
+            spinPolicy.onWaitStart(startNanos);
         }
-        if (!waits || !rhythm.close() || rhythm.busy()) {
-            if (attentive) {
-                sleepsFromNow();
+        if (!soloDecode || !spinPolicy.tokensAreFrequent() || spinPolicy.isMachineBusy()) {
+            if (spinning) {
+                stopSpinning();
             }
             return false;
         }
-        attentive = true;
-        awake = false;
-        if (mailbox.empty() && foresight.begin(() -> awaitMail(began))) {
-            rhythm.computes(mailNanos);
+        spinning = true;
+        hasSpun = false;
+        if (mailbox.isEmpty() && earlyDecode.tryDecode(() -> spinForMessage(startNanos))) {
+            spinPolicy.onComputeStart(lastPollNanos);
             return true;
         }
-        if (!awake) {
-            var _ = awaitMail(began);
+        if (!hasSpun) {
+            var _ = spinForMessage(startNanos);
         }
         return false;
     }
 
-    /** Waits awake, but not for ever; false if nothing came: it sleeps from now on. */
-    @SuppressWarnings("ThreadPriorityCheck") // lets whoever computes have the processor
-    private boolean awaitMail(long began) {
-        awake = true;
-        mailbox.sleep(rhythm.napNanos() - (HARDWARE.nanoTime() - began));
-        if (mailbox.empty()) {
-            links.rehearse();
+    /** Spins until a message arrives; false on timeout, after which the engine sleeps instead. */
+    @SuppressWarnings("ThreadPriorityCheck") // yields the CPU to threads that compute
+    private boolean spinForMessage(long startNanos) {
+        hasSpun = true;
+        mailbox.awaitMessage(spinPolicy.sleepNanos() - (HARDWARE.nanoTime() - startNanos));
+        if (mailbox.isEmpty()) {
+            links.warmCpuCaches();
         }
-        mailNanos = HARDWARE.nanoTime();
-        long rehearsed = mailNanos;
-        long inVain = mailNanos;
-        for (int turn = 1; mailbox.empty(); turn++) {
-            inVain = mailNanos;
-            mailNanos = HARDWARE.nanoTime();
-            if (mailNanos - began > SpinWaitPolicy.MOST_NANOS) {
-                sleepsFromNow();
+        lastPollNanos = HARDWARE.nanoTime();
+        long lastWarmNanos = lastPollNanos;
+        long lastEmptyPollNanos = lastPollNanos;
+        for (int spins = 1; mailbox.isEmpty(); spins++) {
+            lastEmptyPollNanos = lastPollNanos;
+            lastPollNanos = HARDWARE.nanoTime();
+            if (lastPollNanos - startNanos > SpinWaitPolicy.MAX_SPIN_NANOS) {
+                stopSpinning();
                 return false;
             }
-            if (mailNanos - rehearsed > REHEARSE_NANOS) {
-                links.rehearse();
-                rehearsed = mailNanos;
+            if (lastPollNanos - lastWarmNanos > WARM_LINKS_NANOS) {
+                links.warmCpuCaches();
+                lastWarmNanos = lastPollNanos;
             }
             if (!links.poll(this)) {
-                if (turn % TURNS_BETWEEN_YIELDS == 0) {
+                if (spins % SPINS_PER_YIELD == 0) {
                     Thread.yield();
                 } else {
                     Thread.onSpinWait();
                 }
             }
         }
-        rhythm.found(HARDWARE.nanoTime() - inVain);
+        spinPolicy.onMessageFound(HARDWARE.nanoTime() - lastEmptyPollNanos);
         return true;
     }
 
-    private void sleepsFromNow() {
-        attentive = false;
-        links.rest(this);
+    private void stopSpinning() {
+        spinning = false;
+        links.stopPolling(this);
     }
 
     @Override
-    public boolean attentive() {
-        return attentive;
+    public boolean isPolling() {
+        return spinning;
     }
 
-    private boolean accept(StageCore core, EngineEvent inbound) {
-        meter.begins(0, time.nanoTime()); // to bring a long chat back takes a while as well
+    private boolean accept(StageCore core, EngineEvent event) {
+        meter.markBusy(0, time.nanoTime()); // restoring a long chat's KV cache also takes time
         try {
-            inbound.handTo(core);
+            event.dispatch(core);
         } finally {
-            meter.ends();
+            meter.markIdle();
         }
-        if (inbound instanceof EngineEvent.Drain) {
-            enter(EngineState.DRAINING, "");
+        if (event instanceof EngineEvent.Drain) {
+            transitionTo(EngineState.DRAINING, "");
         }
-        return !(inbound instanceof EngineEvent.Stop);
+        return !(event instanceof EngineEvent.Stop);
     }
 
-    private void refuseTheRest(EngineState end) {
+    private void rejectPending(EngineState finalState) {
         Problem problem =
                 Problem.of(
                         Problem.Kind.WORKER_LOST,
-                        "The worker does not serve %s (%s). Try again.".formatted(name, end));
-        taken.addAll(mailbox.close());
-        for (EngineEvent inbound : taken) {
-            if (inbound instanceof EngineEvent.Start(GenerationStart generation)) {
-                GenerationManager.refuse(generation, problem);
+                        "The worker does not serve %s (%s). Try again."
+                                .formatted(name, finalState));
+        pending.addAll(mailbox.close());
+        for (EngineEvent event : pending) {
+            if (event instanceof EngineEvent.Start(GenerationStart generation)) {
+                GenerationManager.reject(generation, problem);
             }
         }
     }
 
-    private void enter(EngineState next, String explanation) {
+    private void transitionTo(EngineState next, String failure) {
         state = next;
         try {
-            listener.changed(next, explanation);
+            listener.onStateChanged(next, failure);
         } catch (RuntimeException e) {
             LOG.error("{}: its listener threw at {}", name, next, e);
         }

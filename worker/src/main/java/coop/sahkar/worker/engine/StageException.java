@@ -3,7 +3,7 @@ package coop.sahkar.worker.engine;
 import java.io.Serial;
 
 /**
- * A shard that cannot be loaded, or a batch that the library refused. The message says what to do.
+ * Thrown if a shard cannot be loaded or the library rejects a batch. The message names a remedy.
  */
 public final class StageException extends Exception {
     @Serial private static final long serialVersionUID = 1L;

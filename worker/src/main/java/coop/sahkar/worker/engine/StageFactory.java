@@ -6,7 +6,7 @@ public interface StageFactory {
     /**
      * Loads the shard.
      *
-     * @throws StageException in a sentence, if it cannot be loaded
+     * @throws StageException with a user-facing message, if loading fails
      */
     LoadedStage open() throws StageException;
 }

@@ -1,22 +1,22 @@
 package coop.sahkar.worker.engine;
 
-/** The way into a stage. Safe to call from any thread; never blocks. */
+/** The inbound side of a stage. Thread-safe and non-blocking. */
 public interface StageInbox {
     /**
-     * Puts a message into the stage's mailbox.
+     * Adds a message to the stage's mailbox.
      *
-     * @return false when the mailbox is full; the caller then stops reading from the peer, and
-     *     offers the message again later
+     * @return false if the mailbox is full; the caller then stops reading from the peer and retries
+     *     later
      */
     boolean offer(StageMessage message);
 
     /**
-     * The link to or from a worker is gone: sessions whose route has it next to this stage fail.
+     * Reports a lost link to or from a worker. Sessions in which it is adjacent to this stage fail.
      */
-    void peerLost(String workerId, String reason);
+    void onPeerLost(String workerId, String reason);
 
-    /** Whether the stage looks for its next message itself just now, by {@link Links#poll}. */
-    default boolean attentive() {
+    /** Returns true while the stage polls for its next message through {@link Links#poll}. */
+    default boolean isPolling() {
         return false;
     }
 }

@@ -2,10 +2,7 @@ package coop.sahkar.worker.engine;
 
 import java.io.Serial;
 
-/**
- * A stage that computes nothing any more, whatever it is given: its engine ends, and the message
- * says why.
- */
+/** Thrown if a stage has failed permanently and can compute no further batch. Its engine stops. */
 public final class StageLostException extends RuntimeException {
     @Serial private static final long serialVersionUID = 1L;
 

@@ -10,19 +10,19 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What stages of a route say to each other; the domain's side of the wire's RingMessage. */
+/** A message between the stages of a route; the domain form of the protobuf {@code RingMessage}. */
 public sealed interface StageMessage {
 
-    /** A message to one session as it stands on one route. */
+    /** A message addressed to one epoch of one session. */
     interface SessionMessage {
         SessionId session();
 
-        /** Number of the route. */
+        /** The route epoch. */
         int epoch();
     }
 
-    /** Whether it carries one token's worth of one session, and nothing else. */
-    default boolean alone() {
+    /** Returns true if the message carries exactly one position or token of one session. */
+    default boolean isSingleToken() {
         return switch (this) {
             case Frames(List<Frame> frames) ->
                     frames.size() == 1 && frames.getFirst().tokens().length == 1;
@@ -44,38 +44,39 @@ public sealed interface StageMessage {
     /**
      * Opens a session at a stage. Forwarded from stage to stage ahead of the first frame.
      *
-     * @param ticket verified before it comes here
-     * @param stage which stage of the route the receiver is, from 0
-     * @param sampling how the tail chooses tokens
-     * @param keep what a stage may keep that knows the session; it forgets the rest
-     * @param before verified too: the route before, if a worker of it that is leaving may be asked
-     *     for what it holds; else null
+     * @param ticket the route, already verified
+     * @param stage the receiver's zero-based index in the route
+     * @param sampling the tail's sampling parameters
+     * @param cachedPrefix how much a stage that already has the session may reuse; it discards the
+     *     rest
+     * @param previousTicket the previous route, already verified, if a worker that is leaving it
+     *     can supply its KV cache; otherwise null
      */
     record Open(
             SealedTicket ticket,
             int stage,
             Sampling sampling,
-            CachedPrefix keep,
-            @Nullable SealedTicket before)
+            CachedPrefix cachedPrefix,
+            @Nullable SealedTicket previousTicket)
             implements StageMessage {
-        /** Opens a session of which nothing can be had from a worker that leaves. */
-        public Open(SealedTicket ticket, int stage, Sampling sampling, CachedPrefix keep) {
-            this(ticket, stage, sampling, keep, null);
+        /** Opens a session without KV migration from a leaving worker. */
+        public Open(SealedTicket ticket, int stage, Sampling sampling, CachedPrefix cachedPrefix) {
+            this(ticket, stage, sampling, cachedPrefix, null);
         }
 
-        /** Opens a session of which nothing is held anywhere. */
+        /** Opens a session for which no stage has cached state. */
         public Open(SealedTicket ticket, int stage, Sampling sampling) {
-            this(ticket, stage, sampling, CachedPrefix.NOTHING);
+            this(ticket, stage, sampling, CachedPrefix.NONE);
         }
 
-        /** The same for the stage behind. */
-        Open behind() {
-            return new Open(ticket, stage + 1, sampling, keep, before);
+        /** Returns this message addressed to the next stage. */
+        Open forNextStage() {
+            return new Open(ticket, stage + 1, sampling, cachedPrefix, previousTicket);
         }
     }
 
     /**
-     * Everything one batch made for one receiver, so that it can be one batch there too.
+     * All frames that one batch produced for one receiver, so that it can batch them too.
      *
      * @param frames at least one
      */
@@ -86,23 +87,23 @@ public sealed interface StageMessage {
     }
 
     /**
-     * Hidden states of consecutive positions of one session.
+     * The hidden states of consecutive positions of one session.
      *
      * @param session the session
-     * @param epoch number of its route
-     * @param firstPosition position of the first hidden state
-     * @param tokens the token at each position; not to be changed
-     * @param wantToken whether the tail is to choose the token after the last that is no draft, and
-     *     those after drafts as long as they are what it chooses
-     * @param codec how {@code hidden} is written
-     * @param hidden {@code tokens.length × width} values from position to limit, little-endian;
-     *     read-only, never changed after it was made
-     * @param computedMicros time for which the stages up to the sender computed the last position;
-     *     0 when not known
-     * @param drafts how many of the last tokens are guesses; fewer than all, 0 without {@code
-     *     wantToken}
-     * @param cameTrue tokens of the drafts right before the first position that came true; not to
-     *     be changed
+     * @param epoch the route epoch
+     * @param firstPosition the position of the first hidden state
+     * @param tokens the token at each position; must not be modified
+     * @param wantToken whether the tail samples a token after the last non-draft position, and
+     *     after each draft token that it accepts
+     * @param codec the encoding of {@code hidden}
+     * @param hidden {@code tokens.length × width} little-endian values between the buffer's
+     *     position and limit; immutable
+     * @param computedMicros the compute time of the last position, summed over the stages up to the
+     *     sender; 0 if unknown
+     * @param drafts the number of trailing draft tokens; less than the frame's length, and 0
+     *     without {@code wantToken}
+     * @param acceptedDrafts the accepted draft tokens directly before the first position; must not
+     *     be modified
      */
     @SuppressWarnings("ArrayRecordComponent")
     record Frame(
@@ -115,10 +116,10 @@ public sealed interface StageMessage {
             ByteBuffer hidden,
             int computedMicros,
             int drafts,
-            int[] cameTrue) {
+            int[] acceptedDrafts) {
         private static final int[] NONE = {};
 
-        /** A frame without drafts, of which it is not known how long it was computed. */
+        /** Creates a frame without draft tokens and with an unknown compute time. */
         public Frame(
                 SessionId session,
                 int epoch,
@@ -135,8 +136,8 @@ public sealed interface StageMessage {
             return firstPosition + tokens.length;
         }
 
-        /** One past the last position that is no draft. */
-        public int sureEnd() {
+        /** One past the last non-draft position. */
+        public int confirmedEnd() {
             return endPosition() - drafts;
         }
 
@@ -144,9 +145,10 @@ public sealed interface StageMessage {
          * This frame as a link with the given codec carries it. Values that F16 cannot represent
          * keep the whole frame in F32.
          */
-        public Frame encodedFor(HiddenCodec link) {
-            if (link == codec
-                    || (link == HiddenCodec.F16 && !HiddenStates.fitF16(hidden, tokens.length))) {
+        public Frame encodedFor(HiddenCodec linkCodec) {
+            if (linkCodec == codec
+                    || (linkCodec == HiddenCodec.F16
+                            && !HiddenStates.fitF16(hidden, tokens.length))) {
                 return this;
             }
             return new Frame(
@@ -155,11 +157,11 @@ public sealed interface StageMessage {
                     firstPosition,
                     tokens,
                     wantToken,
-                    link,
-                    HiddenStates.encode(hiddenAsF32(), link),
+                    linkCodec,
+                    HiddenStates.encode(hiddenAsF32(), linkCodec),
                     computedMicros,
                     drafts,
-                    cameTrue);
+                    acceptedDrafts);
         }
 
         private ByteBuffer hiddenAsF32() {
@@ -174,7 +176,7 @@ public sealed interface StageMessage {
     }
 
     /**
-     * From the tail to one head: what one batch chose for it.
+     * The tokens that one batch of the tail sampled for one head.
      *
      * @param tokens at least one
      */
@@ -185,88 +187,88 @@ public sealed interface StageMessage {
     }
 
     /**
-     * One chosen token.
+     * One sampled token.
      *
-     * @param position its position: one more than the frame's last
-     * @param chances if wanted: its own, then those of the likeliest; else empty
-     * @param embedding if wanted: the hidden state it was chosen from; else empty
-     * @param computedMicros time for which the stages computed the position before; 0 when not
-     *     known
+     * @param position the token's position, one past the frame's last position
+     * @param logprobs if requested, the logprob of this token followed by the top logprobs;
+     *     otherwise empty
+     * @param embedding if requested, the hidden state that the token was sampled from; otherwise
+     *     empty
+     * @param computedMicros the compute time of the previous position, summed over all stages; 0 if
+     *     unknown
      */
     record Token(
             SessionId session,
             int epoch,
             int position,
             int token,
-            List<TokenLogprob> chances,
+            List<TokenLogprob> logprobs,
             List<Float> embedding,
             int computedMicros) {
         public Token {
-            chances = List.copyOf(chances);
+            logprobs = List.copyOf(logprobs);
             embedding = List.copyOf(embedding);
         }
 
-        /** A token whose chances nobody asked for. */
+        /** Creates a token without logprobs, embedding or compute time. */
         public Token(SessionId session, int epoch, int position, int token) {
             this(session, epoch, position, token, List.of(), List.of(), 0);
         }
     }
 
     /**
-     * From the tail to the head: a chunk is computed whose token nobody asked for.
+     * Tells the head that the tail has computed a prefill chunk that requested no token.
      *
-     * @param position how many positions the tail holds
+     * @param position the number of positions that the tail holds
      */
     record Progress(SessionId session, int epoch, int position)
             implements StageMessage, SessionMessage {}
 
     /**
-     * To the stage before: send again from {@code position} on.
+     * Asks the previous stage to resend from {@code position} on.
      *
-     * @param position the first one lacking
+     * @param position the first missing position
      */
     record ResendRequest(SessionId session, int epoch, int position)
             implements StageMessage, SessionMessage {}
 
     /**
-     * To a stage: the session's generation is over.
+     * Tells a stage that the session's generation has ended.
      *
-     * @param restMillis how long its KV may be kept for the chat's next turn or, where it is over
-     *     {@code hereOnly}, for the worker that takes the place; 0: it is freed
-     * @param hereOnly whether the stages behind go on along another route
+     * @param cacheMillis how long the KV cache may be kept for the next chat turn or, with {@code
+     *     thisStageOnly}, for the replacement worker; 0 frees it immediately
+     * @param thisStageOnly true if the downstream stages continue on another route
      */
-    record Close(SessionId session, int epoch, int restMillis, boolean hereOnly)
+    record Close(SessionId session, int epoch, int cacheMillis, boolean thisStageOnly)
             implements StageMessage {
-        /** Frees the session's KV, in the stages behind, too. */
+        /** Frees the session's KV cache at the receiver and all downstream stages. */
         public Close(SessionId session, int epoch) {
             this(session, epoch, 0, false);
         }
 
-        /** Lets the session rest, in the stages behind, too. */
-        public Close(SessionId session, int epoch, int restMillis) {
-            this(session, epoch, restMillis, false);
+        /** Keeps the session cached at the receiver and all downstream stages. */
+        public Close(SessionId session, int epoch, int cacheMillis) {
+            this(session, epoch, cacheMillis, false);
         }
     }
 
-    /**
-     * To the head: the stage at a worker is about to leave; it works until the session has gone.
-     */
+    /** Tells the head that a stage is draining. It keeps working until the session has migrated. */
     record Leaving(SessionId session, int epoch, String workerId)
             implements StageMessage, SessionMessage {}
 
     /**
-     * To the worker whose place the sender takes in a route: send me what you hold of the session.
+     * Requests a session's KV cache from the worker that the sender replaces in a route.
      *
-     * @param leaver who is asked
-     * @param ticket the sender's route, verified before it comes here
-     * @param stage which stage of it the sender is
-     * @param turn the turn that runs; KV of another one is of no use
-     * @param positions positions, from 0, wanted at most
-     * @param format what {@link Stage#kvFormat} says at the sender
-     * @param offset first byte of the portion that is wanted now
+     * @param leavingWorkerId the worker being replaced
+     * @param ticket the sender's route, already verified
+     * @param stage the sender's index in that route
+     * @param turn the current turn; KV state from another turn is unusable
+     * @param positions the maximum prefix length requested
+     * @param format the sender's {@link Stage#kvFormat}
+     * @param offset the first byte of the requested portion
      */
     record KvRequest(
-            String leaver,
+            String leavingWorkerId,
             SealedTicket ticket,
             int stage,
             int turn,
@@ -276,16 +278,16 @@ public sealed interface StageMessage {
             implements StageMessage {}
 
     /**
-     * A piece of a session's KV.
+     * A chunk of a session's serialized KV cache.
      *
-     * @param epoch number of the route on which it is wanted
-     * @param workerId who sends it
-     * @param positions positions, from 0, that all pieces hold; 0: there is nothing to be had
-     * @param bytes of all pieces
-     * @param offset first byte of this piece
-     * @param tokens with a tail's first piece: the token at each position; else empty; not to be
-     *     changed
-     * @param part the piece, read-only
+     * @param epoch the epoch of the requesting route
+     * @param workerId the sender
+     * @param positions the prefix length that all chunks together hold; 0 if nothing is available
+     * @param bytes the total size of all chunks
+     * @param offset the first byte of this chunk
+     * @param tokens in a tail's first chunk, the token at each position; otherwise empty. Must not
+     *     be modified
+     * @param data the chunk, read-only
      */
     @SuppressWarnings("ArrayRecordComponent")
     record KvChunk(
@@ -296,10 +298,10 @@ public sealed interface StageMessage {
             long bytes,
             long offset,
             int[] tokens,
-            ByteBuffer part)
+            ByteBuffer data)
             implements StageMessage, SessionMessage {
 
-        /** There is nothing to be had. */
+        /** Returns the response for a session without available KV state. */
         public static KvChunk none(SessionId session, int epoch, String workerId) {
             return new KvChunk(
                     session, epoch, workerId, 0, 0, 0, new int[0], ByteBuffer.allocate(0));
@@ -307,7 +309,7 @@ public sealed interface StageMessage {
     }
 
     /**
-     * To the head: a stage cannot go on with a session.
+     * Tells the head that a stage cannot continue a session.
      *
      * @param workerId the worker at fault
      */
@@ -315,27 +317,30 @@ public sealed interface StageMessage {
             implements StageMessage, SessionMessage {}
 
     /**
-     * From the head to a stage of a route that has fallen silent: are you there, and how far?
+     * A liveness and progress check that the head sends to the stages of a stalled route.
      *
-     * @param ticket verified before it comes here
-     * @param stage which stage of the route the receiver is
-     * @param round which probe of the epoch it is
+     * @param ticket the route, already verified
+     * @param stage the receiver's index in the route
+     * @param round the probe's sequence number within the epoch
      */
     record Probe(SealedTicket ticket, int stage, int round) implements StageMessage {}
 
     /**
-     * How far a stage is; answered by the thread that computes, and before by another that it does.
+     * A stage's progress, sent by the engine thread. If that thread is busy, another thread first
+     * sends a response with {@code computing} set.
      *
-     * @param stage which stage answers
-     * @param round the probe that is answered
-     * @param open whether the session is open there in this epoch; else the rest means nothing
-     * @param held positions in the KV, or of KV on its way there that have come
-     * @param queued those and the ones that wait to be computed
-     * @param flowing whether the stage behind has said what it holds; true at the tail
-     * @param sent one past the last position sent on; at the tail, computed
-     * @param batchMicros time of the last batch of decode rows; 0 when there was none
-     * @param usualMicros what such a batch takes there as a rule; 0 when not known
-     * @param computing whether the stage is in the midst of a batch, and says only that it is there
+     * @param stage the responding stage's index
+     * @param round the round of the probe
+     * @param open whether the session is open at the stage in this epoch; if not, the remaining
+     *     fields are undefined
+     * @param cachedPositions positions in the KV cache, or received so far during a KV migration
+     * @param receivedPositions the cached positions plus those waiting to be computed
+     * @param downstreamSynced whether the next stage has reported which positions it holds; true at
+     *     the tail
+     * @param sentEnd one past the last position forwarded or, at the tail, computed
+     * @param batchMicros the duration of the last decode batch; 0 if there was none
+     * @param typicalBatchMicros the typical duration of a decode batch; 0 if unknown
+     * @param computing true if the stage is in the middle of a batch and only reports liveness
      */
     record ProbeResponse(
             SessionId session,
@@ -343,49 +348,50 @@ public sealed interface StageMessage {
             int stage,
             int round,
             boolean open,
-            int held,
-            int queued,
-            boolean flowing,
-            int sent,
+            int cachedPositions,
+            int receivedPositions,
+            boolean downstreamSynced,
+            int sentEnd,
             int batchMicros,
-            int usualMicros,
+            int typicalBatchMicros,
             boolean computing)
             implements StageMessage, SessionMessage {
 
-        /** Of a stage that can be asked. */
+        /** Creates the response of a stage that is between batches. */
         public ProbeResponse(
                 SessionId session,
                 int epoch,
                 int stage,
                 int round,
                 boolean open,
-                int held,
-                int queued,
-                boolean flowing,
-                int sent,
+                int cachedPositions,
+                int receivedPositions,
+                boolean downstreamSynced,
+                int sentEnd,
                 int batchMicros,
-                int usualMicros) {
+                int typicalBatchMicros) {
             this(
                     session,
                     epoch,
                     stage,
                     round,
                     open,
-                    held,
-                    queued,
-                    flowing,
-                    sent,
+                    cachedPositions,
+                    receivedPositions,
+                    downstreamSynced,
+                    sentEnd,
                     batchMicros,
-                    usualMicros,
+                    typicalBatchMicros,
                     false);
         }
 
         /**
-         * Of one that computes. A head that does not know such answers sees nothing amiss in it.
+         * Returns the response of a busy stage. Its values look healthy to an older head that
+         * ignores {@code computing}.
          */
         static ProbeResponse computing(Probe probe) {
             Ticket ticket = probe.ticket().ticket();
-            int all = ticket.maxPositions();
+            int maxPositions = ticket.maxPositions();
             return new ProbeResponse(
                     ticket.session(),
                     ticket.epoch(),
@@ -393,7 +399,7 @@ public sealed interface StageMessage {
                     probe.round(),
                     true,
                     0,
-                    all,
+                    maxPositions,
                     true,
                     0,
                     0,

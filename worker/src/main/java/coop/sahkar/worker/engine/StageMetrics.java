@@ -7,71 +7,71 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
-/** What a stage counts. The engine's thread writes, any thread reads. */
+/** A stage's counters and timings. Written by the engine's thread, readable from any thread. */
 final class StageMetrics {
-    /** How long the interval is that {@link StageStats#decodeMicros} looks back on. */
+    /** The averaging interval of {@link StageStats#decodeMicros}. */
     private static final long INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-    /** Batches after which their usual time is known. */
-    private static final int USUAL_AFTER = 16;
+    /** Decode batches needed before their average time is reported. */
+    private static final int MIN_AVERAGE_SAMPLES = 16;
 
-    /** The usual time follows slowly: over about so many batches. */
-    private static final int USUAL_OVER = 256;
+    /** Approximate number of batches in the moving average. */
+    private static final int AVERAGE_WINDOW = 256;
 
-    /** A batch of so many rows tells what rows take that come together. */
-    private static final int PREFILL_ROWS = 8;
+    /** A batch with at least this many rows is a sample of the prefill cost per row. */
+    private static final int MIN_PREFILL_ROWS = 8;
 
-    /** What a row may take before one was timed. */
-    private static final long UNKNOWN_ROW_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    /** Assumed cost per row until one has been measured. */
+    private static final long DEFAULT_ROW_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
-    /** A batch that takes so many times as long as the rows before it may never end. */
-    private static final int SLOW_TIMES = 8;
+    /** A batch that takes this multiple of its expected time is considered hung. */
+    private static final int BUSY_TIMEOUT_FACTOR = 8;
 
-    /** But each may take so long: a busy machine computes when it can. */
-    private static final long LEAST_PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(10);
+    /** Lower bound of that timeout, since a busy machine may delay any batch. */
+    private static final long MIN_BUSY_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-    final AtomicLong dropped = new AtomicLong();
-    final AtomicLong waited = new AtomicLong();
-    final AtomicLong asked = new AtomicLong();
-    final AtomicLong resent = new AtomicLong();
+    final AtomicLong droppedMessages = new AtomicLong();
+    final AtomicLong gapDroppedFrames = new AtomicLong();
+    final AtomicLong resendRequests = new AtomicLong();
+    final AtomicLong resentFrames = new AtomicLong();
     final AtomicLong repairs = new AtomicLong();
     final AtomicLong reopened = new AtomicLong();
-    final AtomicLong rowsAgain = new AtomicLong();
+    final AtomicLong rowsRecomputed = new AtomicLong();
     final AtomicLong rowsReused = new AtomicLong();
     final AtomicLong drafts = new AtomicLong();
-    final AtomicLong draftsRight = new AtomicLong();
-    final AtomicLong moved = new AtomicLong();
-    final AtomicLong notMoved = new AtomicLong();
-    final AtomicLong rowsMoved = new AtomicLong();
+    final AtomicLong draftsAccepted = new AtomicLong();
+    final AtomicLong kvTransfers = new AtomicLong();
+    final AtomicLong kvTransferFailures = new AtomicLong();
+    final AtomicLong rowsTransferred = new AtomicLong();
     final AtomicInteger sessions = new AtomicInteger();
     final AtomicInteger kvReserved = new AtomicInteger();
-    final AtomicInteger resting = new AtomicInteger();
-    final AtomicInteger restingCells = new AtomicInteger();
-    final AtomicLong restingBytes = new AtomicLong();
+    final AtomicInteger cachedSessions = new AtomicInteger();
+    final AtomicInteger cachedCells = new AtomicInteger();
+    final AtomicLong cachedBytes = new AtomicLong();
 
     private final EngineLimits limits;
     private final AtomicLong rows = new AtomicLong();
     private final AtomicLong batches = new AtomicLong();
     private final Histogram hops = new Histogram();
-    private final SlidingMedian loneDecodes = new SlidingMedian();
-    private final SlidingMedian loneTokens = new SlidingMedian();
-    private final SlidingMedian loneOutsides = new SlidingMedian();
+    private final SlidingMedian soloDecodes = new SlidingMedian();
+    private final SlidingMedian soloRoundTrips = new SlidingMedian();
+    private final SlidingMedian soloOverheads = new SlidingMedian();
     private volatile Interval interval = new Interval(0, 0, 0);
-    private long computedNanos;
-    private @Nullable StageSession loneSession;
-    private long loneBeganNanos;
-    private int loneComputedMicros;
+    private long lastBatchEndNanos;
+    private @Nullable StageSession soloSession;
+    private long soloStartNanos;
+    private int soloComputeMicros;
 
-    // Of the engine's thread only.
+    // Confined to the engine's thread.
     private long slowestNanos;
-    private long slowestBeforeNanos;
+    private long previousSlowestNanos;
     private long slowestSinceNanos;
     private int lastDecodeMicros;
-    private double usualDecodeMicros;
+    private double averageDecodeMicros;
     private int decodes;
     private long prefillRowNanos;
 
-    /** Until when it may take what the engine does; 0 while that waits for messages. */
+    /** Deadline of the engine's current work; 0 while it waits for messages. */
     private volatile long busyUntilNanos;
 
     /** Decode batches of one interval. */
@@ -81,113 +81,121 @@ final class StageMetrics {
         this.limits = limits;
     }
 
-    /**
-     * The engine has something to do from now on: a batch of so many rows, or a message, with none.
-     */
-    void begins(int count, long nowNanos) {
-        long promised = count * prefillRowNanos(UNKNOWN_ROW_NANOS);
+    /** Marks the start of a batch of {@code count} rows, or of handling a message (0 rows). */
+    void markBusy(int count, long nowNanos) {
+        long expectedNanos = count * prefillRowNanos(DEFAULT_ROW_NANOS);
         busyUntilNanos =
-                nowNanos + limits.stretch(Math.max(LEAST_PATIENCE_NANOS, SLOW_TIMES * promised));
+                nowNanos
+                        + limits.scaleTimeout(
+                                Math.max(
+                                        MIN_BUSY_TIMEOUT_NANOS,
+                                        BUSY_TIMEOUT_FACTOR * expectedNanos));
     }
 
-    /** That is over, whatever came of it. */
-    void ends() {
+    /** Marks the end of the current work, successful or not. */
+    void markIdle() {
         busyUntilNanos = 0;
     }
 
-    /** Whether it is at something that is not overdue by far; any thread. */
-    boolean busy(long nowNanos) {
+    /** True if the engine is working and not far overdue. Callable from any thread. */
+    boolean isBusy(long nowNanos) {
         long until = busyUntilNanos;
         return until != 0 && until - nowNanos > 0;
     }
 
-    /** A batch was computed and its results were sent. */
-    void batch(List<BatchSlice> slices, long beganNanos, long doneNanos, long sentNanos) {
+    /** Records a batch that was computed and whose outputs were sent. */
+    void recordBatch(List<BatchSlice> slices, long startNanos, long doneNanos, long sentNanos) {
         batches.incrementAndGet();
         boolean decodeOnly = true;
         int count = 0;
         for (BatchSlice slice : slices) {
             count += slice.count();
             if (slice.count() == 1 && slice.wantToken()) {
-                long free = Math.max(slice.arrivedNanos(), computedNanos);
-                long outside = (sentNanos - free) - (doneNanos - beganNanos);
-                hops.record(TimeUnit.NANOSECONDS.toMicros(outside));
+                long readyNanos = Math.max(slice.arrivedNanos(), lastBatchEndNanos);
+                long overheadNanos = (sentNanos - readyNanos) - (doneNanos - startNanos);
+                hops.record(TimeUnit.NANOSECONDS.toMicros(overheadNanos));
             } else {
                 decodeOnly = false;
             }
         }
         rows.addAndGet(count);
-        if (count >= PREFILL_ROWS) {
-            prefillRowNanos = (doneNanos - beganNanos) / count;
+        if (count >= MIN_PREFILL_ROWS) {
+            prefillRowNanos = (doneNanos - startNanos) / count;
         }
-        computedNanos = doneNanos;
-        timed(doneNanos, doneNanos - beganNanos);
+        lastBatchEndNanos = doneNanos;
+        updateSlowest(doneNanos, doneNanos - startNanos);
         if (decodeOnly) {
-            decoded(doneNanos, doneNanos - beganNanos);
+            recordDecode(doneNanos, doneNanos - startNanos);
         }
-        lone(decodeOnly && slices.size() == 1 ? slices.getFirst() : null, beganNanos, doneNanos);
+        recordSoloDecode(
+                decodeOnly && slices.size() == 1 ? slices.getFirst() : null, startNanos, doneNanos);
     }
 
-    /** A token of a session that has the stage for itself, or null when the batch was another. */
-    private void lone(@Nullable BatchSlice slice, long beganNanos, long doneNanos) {
+    /**
+     * Records a decode step of the stage's only session; {@code slice} is null for any other batch.
+     */
+    private void recordSoloDecode(@Nullable BatchSlice slice, long startNanos, long doneNanos) {
         if (slice == null || sessions.get() != 1) {
-            loneSession = null;
+            soloSession = null;
             return;
         }
-        if (slice.session() == loneSession) {
-            loneDecodes.record(doneNanos - beganNanos);
-            loneTokens.record(beganNanos - loneBeganNanos);
-            if (loneComputedMicros > 0) {
-                long computed = TimeUnit.MICROSECONDS.toNanos(loneComputedMicros);
-                loneOutsides.record(beganNanos - loneBeganNanos - computed);
+        if (slice.session() == soloSession) {
+            soloDecodes.record(doneNanos - startNanos);
+            soloRoundTrips.record(startNanos - soloStartNanos);
+            if (soloComputeMicros > 0) {
+                long computed = TimeUnit.MICROSECONDS.toNanos(soloComputeMicros);
+                soloOverheads.record(startNanos - soloStartNanos - computed);
             }
         }
-        loneSession = slice.session();
-        loneBeganNanos = beganNanos;
-        loneComputedMicros = 0;
+        soloSession = slice.session();
+        soloStartNanos = startNanos;
+        soloComputeMicros = 0;
     }
 
-    /** A token came round to the head; the engine's thread only. */
-    void came(StageSession session, Token token) {
-        if (session == loneSession) {
-            loneComputedMicros = token.computedMicros();
+    /** Records a token that reached the head. Engine's thread only. */
+    void onToken(StageSession session, Token token) {
+        if (session == soloSession) {
+            soloComputeMicros = token.computedMicros();
         }
     }
 
-    /** The slowest batch of the last while; the engine's thread only. */
+    /** Returns the duration of the slowest recent batch. Engine's thread only. */
     long slowestBatchNanos(long nowNanos) {
-        timed(nowNanos, 0);
-        return Math.max(slowestNanos, slowestBeforeNanos);
+        updateSlowest(nowNanos, 0);
+        return Math.max(slowestNanos, previousSlowestNanos);
     }
 
-    /** Time of the last batch of decode rows; the engine's thread only. */
+    /** Returns the duration of the last decode batch. Engine's thread only. */
     int lastDecodeMicros() {
         return lastDecodeMicros;
     }
 
-    /** What a row of a prompt took of late; {@code unknown} before the first. */
-    long prefillRowNanos(long unknown) {
-        return prefillRowNanos == 0 ? unknown : prefillRowNanos;
+    /** Returns the latest prefill time per row, or {@code fallback} before the first sample. */
+    long prefillRowNanos(long fallback) {
+        return prefillRowNanos == 0 ? fallback : prefillRowNanos;
     }
 
-    /** What such a batch takes as a rule, known after a few; the engine's thread only. */
-    int usualDecodeMicros() {
-        return decodes < USUAL_AFTER ? 0 : (int) usualDecodeMicros;
+    /**
+     * Returns the average decode batch time; 0 until there are enough samples. Engine's thread
+     * only.
+     */
+    int averageDecodeMicros() {
+        return decodes < MIN_AVERAGE_SAMPLES ? 0 : (int) averageDecodeMicros;
     }
 
-    private void timed(long nowNanos, long nanos) {
+    private void updateSlowest(long nowNanos, long nanos) {
         if (nowNanos - slowestSinceNanos > INTERVAL_NANOS) {
-            slowestBeforeNanos = slowestNanos;
+            previousSlowestNanos = slowestNanos;
             slowestNanos = 0;
             slowestSinceNanos = nowNanos;
         }
         slowestNanos = Math.max(slowestNanos, nanos);
     }
 
-    StageStats read(int kvCells, int queuedRows, long nowNanos) {
-        Interval seen = interval;
-        boolean old = seen.batches == 0 || nowNanos - seen.endNanos > INTERVAL_NANOS;
-        long mean = old ? 0 : seen.nanos / seen.batches;
+    StageStats snapshot(int kvCells, int queuedRows, long nowNanos) {
+        Interval current = interval;
+        boolean stale = current.batches == 0 || nowNanos - current.endNanos > INTERVAL_NANOS;
+        long mean = stale ? 0 : current.nanos / current.batches;
         return new StageStats(
                 kvCells,
                 kvReserved.get(),
@@ -195,39 +203,39 @@ final class StageMetrics {
                 queuedRows,
                 (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(mean)),
                 rows.get(),
-                rowsAgain.get(),
+                rowsRecomputed.get(),
                 batches.get(),
-                dropped.get(),
-                waited.get(),
-                asked.get(),
-                resent.get(),
+                droppedMessages.get(),
+                gapDroppedFrames.get(),
+                resendRequests.get(),
+                resentFrames.get(),
                 reopened.get(),
                 repairs.get(),
                 hops.count(),
                 hops.quantile(0.5),
                 hops.quantile(0.99),
-                loneDecodes.medianMicros(),
-                loneTokens.medianMicros(),
-                loneOutsides.medianMicros(),
-                resting.get(),
-                restingCells.get(),
-                restingBytes.get(),
+                soloDecodes.medianMicros(),
+                soloRoundTrips.medianMicros(),
+                soloOverheads.medianMicros(),
+                cachedSessions.get(),
+                cachedCells.get(),
+                cachedBytes.get(),
                 rowsReused.get(),
-                moved.get(),
-                rowsMoved.get(),
-                notMoved.get(),
+                kvTransfers.get(),
+                rowsTransferred.get(),
+                kvTransferFailures.get(),
                 drafts.get(),
-                draftsRight.get());
+                draftsAccepted.get());
     }
 
-    private void decoded(long nowNanos, long nanos) {
+    private void recordDecode(long nowNanos, long nanos) {
         lastDecodeMicros = (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(nanos));
-        decodes = Math.min(USUAL_OVER, decodes + 1);
-        usualDecodeMicros += (lastDecodeMicros - usualDecodeMicros) / decodes;
+        decodes = Math.min(AVERAGE_WINDOW, decodes + 1);
+        averageDecodeMicros += (lastDecodeMicros - averageDecodeMicros) / decodes;
         Interval running = interval;
-        boolean fresh = running.batches == 0 || nowNanos >= running.endNanos;
+        boolean startNew = running.batches == 0 || nowNanos >= running.endNanos;
         interval =
-                fresh
+                startNew
                         ? new Interval(nowNanos + INTERVAL_NANOS, 1, nanos)
                         : new Interval(
                                 running.endNanos, running.batches + 1, running.nanos + nanos);

@@ -13,10 +13,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One session in one stage: the positions its KV holds, the rows that wait, what was sent on, and
- * what was asked for. Confined to the engine's thread.
+ * One session in one stage: the positions in its KV cache, its queued rows, what was sent
+ * downstream and what was requested from upstream. Confined to the engine's thread.
  *
- * <p>{@code held} positions are in the KV; those from {@code held} to {@code end} wait in frames.
+ * <p>The first {@code held} positions are in the KV cache; those from {@code held} to {@code end}
+ * are queued in frames.
  */
 final class StageSession {
     private final SessionKv kv;
@@ -26,29 +27,29 @@ final class StageSession {
     private SealedTicket sealed;
     private int index;
     private Sampling sampling;
-    private CachedPrefix keep;
+    private CachedPrefix retention;
     private @Nullable HeadGeneration generation;
-    private @Nullable PastTurn past;
+    private @Nullable PastTurn pastTurn;
     private final TokenHistory tokens;
     private int held;
     private int end;
 
-    /** The last positions in the KV, if they are guesses. */
+    /** The draft tokens at the end of the KV cache, if any. */
     private UnverifiedDrafts drafts = UnverifiedDrafts.NONE;
 
-    /** Positions that this stage, or the one in its place before, has computed at some time. */
-    private int reached;
+    /** Number of positions that this stage or its predecessor has ever computed. */
+    private int highWaterMark;
 
-    private int asked = FrameRules.NOTHING_ASKED;
-    private long askedNanos;
-    private long activeNanos;
+    private int requestedFrom = FrameRules.NO_REQUEST;
+    private long requestedAtNanos;
+    private long lastActiveNanos;
 
-    private final DownstreamState behind;
-    private final LostPeers losses = new LostPeers();
-    private boolean resting;
-    private long restUntilNanos;
-    private @Nullable IncomingKvTransfer arrival;
-    private @Nullable OutgoingKvTransfer gift;
+    private final DownstreamState downstreamState;
+    private final LostPeers lostPeers = new LostPeers();
+    private boolean cached;
+    private long cachedUntilNanos;
+    private @Nullable IncomingKvTransfer incomingTransfer;
+    private @Nullable OutgoingKvTransfer outgoingTransfer;
 
     StageSession(Stage stage, int sequence, @Nullable BoundaryLog log, Open open, long nowNanos) {
         this.kv = new SessionKv(stage, sequence);
@@ -57,175 +58,176 @@ final class StageSession {
         this.sealed = open.ticket();
         this.index = open.stage();
         this.sampling = open.sampling();
-        this.keep = open.keep();
-        this.reached = keep.most();
-        this.activeNanos = nowNanos;
-        this.behind = new DownstreamState(renewed());
+        this.retention = open.cachedPrefix();
+        this.highWaterMark = retention.maxPositions();
+        this.lastActiveNanos = nowNanos;
+        this.downstreamState = new DownstreamState(isRenewedRoute());
     }
 
-    /** Makes it the head's session of a generation. */
-    void drive(HeadGeneration generation) {
+    /** Makes this the head's session for a generation. */
+    void attachGeneration(HeadGeneration generation) {
         this.generation = generation;
-        this.past = null;
+        this.pastTurn = null;
     }
 
-    /** The tokens of the generation that runs here, or of the last one that did; head only. */
-    @Nullable PastTurn past() {
-        return generation == null ? past : generation.past();
+    /** Returns the tokens of the current or most recent generation. Head only. */
+    @Nullable PastTurn pastTurn() {
+        return generation == null ? pastTurn : generation.snapshotTokens();
     }
 
-    /** Epoch in which the last generation began that this stage took part in. */
+    /** Returns the epoch in which this stage's latest generation started. */
     int turn() {
-        return keep.turn();
+        return retention.turn();
     }
 
-    /** What a stage may keep of it, as was said when its route was opened. */
-    CachedPrefix keep() {
-        return keep;
+    /** Returns which positions a stage may keep, as specified when the route was opened. */
+    CachedPrefix retention() {
+        return retention;
     }
 
-    /** Its generation is over; what it holds is kept until {@code untilNanos}. */
-    void rest(long untilNanos) {
+    /** Ends the generation and keeps the KV data as a cached prefix until {@code untilNanos}. */
+    void markCached(long untilNanos) {
         dropDrafts();
         tokens.closeSampler();
-        past = past();
+        pastTurn = pastTurn();
         generation = null;
-        asked = FrameRules.NOTHING_ASKED;
-        rest(true);
-        restUntilNanos = untilNanos;
+        requestedFrom = FrameRules.NO_REQUEST;
+        markCached(true);
+        cachedUntilNanos = untilNanos;
     }
 
-    private void rest(boolean nowRests) {
-        resting = nowRests;
+    private void markCached(boolean cached) {
+        this.cached = cached;
         if (log != null) {
-            log.rest(nowRests);
+            log.setIdle(cached);
         }
     }
 
-    boolean resting() {
-        return resting;
+    boolean isCached() {
+        return cached;
     }
 
-    /** Whether a route of that number is an old one here. */
-    boolean hasSeen(int otherEpoch) {
-        return resting ? otherEpoch <= epoch() : otherEpoch < epoch();
+    /** True if that epoch is older than this session's, or the same one after it has finished. */
+    boolean isStaleEpoch(int otherEpoch) {
+        return cached ? otherEpoch <= epoch() : otherEpoch < epoch();
     }
 
-    long restUntilNanos() {
-        return restUntilNanos;
+    long cachedUntilNanos() {
+        return cachedUntilNanos;
     }
 
     /**
-     * Goes over to a newer route. Of what the KV and the log hold only that stays which the head
-     * lets it keep; nothing, if the route is for another account.
+     * Moves to a newer route. Keeps only the KV and log positions that the head allows, and none if
+     * the route belongs to another account.
      */
     void reroute(Open open) {
         SealedTicket newer = open.ticket();
-        boolean same = newer.ticket().account().equals(ticket().account());
-        int kept = same ? open.keep().after(turn()) : 0;
-        if (open.keep().turn() != turn()) {
-            reached = open.keep().most();
+        boolean sameAccount = newer.ticket().account().equals(ticket().account());
+        int kept = sameAccount ? open.cachedPrefix().reusablePositions(turn()) : 0;
+        if (open.cachedPrefix().turn() != turn()) {
+            highWaterMark = open.cachedPrefix().maxPositions();
         }
         dropDrafts();
         tokens.closeSampler();
-        arrival = null;
-        gift = null;
+        incomingTransfer = null;
+        outgoingTransfer = null;
         sealed = newer;
         index = open.stage();
         sampling = open.sampling();
-        keep = open.keep();
-        rest(false);
-        asked = FrameRules.NOTHING_ASKED;
-        behind.ask();
-        losses.clear();
+        retention = open.cachedPrefix();
+        markCached(false);
+        requestedFrom = FrameRules.NO_REQUEST;
+        downstreamState.awaitReport();
+        lostPeers.clear();
         truncate(Math.min(kept, Math.min(held, newer.ticket().maxPositions())));
     }
 
-    /** Its KV is on its way here, or is so no more. */
-    void awaits(@Nullable IncomingKvTransfer nowArrival) {
-        arrival = nowArrival;
+    /** Sets the incoming KV cache transfer; null clears it. */
+    void setIncomingTransfer(@Nullable IncomingKvTransfer transfer) {
+        incomingTransfer = transfer;
     }
 
-    @Nullable IncomingKvTransfer arrival() {
-        return arrival;
+    @Nullable IncomingKvTransfer incomingTransfer() {
+        return incomingTransfer;
     }
 
     /**
-     * Its KV has come from another worker or session. Of that it keeps what the stage behind holds
-     * too: the log begins here, and has nothing for it.
+     * Adopts KV data from another worker or session. Keeps only the positions that the downstream
+     * stage also holds, because the boundary log starts here and cannot replay earlier ones.
      *
-     * @param itsTokens the token at each position; tail only
+     * @param history the token at each position; tail only
      */
-    void moved(int positions, int[] itsTokens) {
-        arrival = null;
+    void adoptPositions(int positions, int[] history) {
+        incomingTransfer = null;
         held = positions;
         end = positions;
         drafts = UnverifiedDrafts.NONE;
         if (downstream() == null) {
-            tokens.are(itsTokens);
+            tokens.setTokens(history);
         } else {
-            truncate(behind.common(positions));
+            truncate(downstreamState.commonPositions(positions));
         }
         if (log != null) {
             log.beginAt(held);
         }
     }
 
-    /** It goes on elsewhere: what it holds is somebody else's. */
-    void give(OutgoingKvTransfer nowGift) {
+    /** Marks the session as migrated, with its KV data reserved for the successor. */
+    void startOutgoingTransfer(OutgoingKvTransfer transfer) {
         dropDrafts();
         tokens.closeSampler();
-        gift = nowGift;
+        outgoingTransfer = transfer;
     }
 
-    /** What becomes of its KV when it goes on elsewhere; null as long as it is here. */
-    @Nullable OutgoingKvTransfer gift() {
-        return gift;
+    /** Returns the transfer to the successor; null unless the session has migrated. */
+    @Nullable OutgoingKvTransfer outgoingTransfer() {
+        return outgoingTransfer;
     }
 
-    /** The token at each of the first {@code positions}, as a tail knows them; else none. */
+    /** Returns the first {@code positions} tokens on a tail, otherwise an empty array. */
     int[] tokens(int positions) {
         return downstream() == null ? tokens.first(positions) : new int[0];
     }
 
-    /** Whether the route is not the session's first: stages of it may hold positions. */
-    boolean renewed() {
+    /** True after the session's first epoch, when stages may already hold positions. */
+    boolean isRenewedRoute() {
         return epoch() > 1;
     }
 
-    /** What the stage behind holds; of no meaning at the tail. */
-    DownstreamState behind() {
-        return behind;
+    /** Returns what the downstream stage holds; meaningless on the tail. */
+    DownstreamState downstreamState() {
+        return downstreamState;
     }
 
-    /**
-     * One past the last position that was sent to the stage behind, or reached here at the tail.
-     */
+    /** Returns one past the last position sent downstream or, on the tail, computed. */
     int sentEnd() {
         if (log == null) {
             return held;
         }
-        return behind.resends() ? Math.min(behind.resendFrom(), log.end()) : log.end();
+        return downstreamState.isResending()
+                ? Math.min(downstreamState.resendFrom(), log.end())
+                : log.end();
     }
 
-    /** Whether frames flow to the stage behind; true at the tail. */
-    boolean flowing() {
-        return behind.flowing() || downstream() == null;
+    /** True if frames may be sent downstream; always true on the tail. */
+    boolean isFlowing() {
+        return downstreamState.isFlowing() || downstream() == null;
     }
 
     /**
-     * Its route is broken next to here: it is kept for a while, for a repair to take it over.
+     * Records a break in the route; the session is kept for a while so that a repair can take it
+     * over.
      *
-     * @param workerId who is lost, one of those that the session {@linkplain #needs needs}
-     * @return whether that is new on this route
+     * @param workerId a lost worker that the session {@linkplain #dependsOn depends on}
+     * @return true if the loss is new on this route
      */
-    boolean orphan(String workerId, long nowNanos) {
-        return losses.add(workerId, nowNanos);
+    boolean markPeerLost(String workerId, long nowNanos) {
+        return lostPeers.add(workerId, nowNanos);
     }
 
-    /** Whether no repair has come for it within {@code patienceNanos}. */
-    boolean abandoned(long nowNanos, long patienceNanos) {
-        return losses.olderThan(nowNanos, patienceNanos);
+    /** True if no repair has arrived within {@code timeoutNanos} of the first loss. */
+    boolean isAbandoned(long nowNanos, long timeoutNanos) {
+        return lostPeers.olderThan(nowNanos, timeoutNanos);
     }
 
     SessionId id() {
@@ -248,16 +250,12 @@ final class StageSession {
         return index;
     }
 
-    /** Where what it holds is kept. */
     SessionKv kv() {
         return kv;
     }
 
-    /**
-     * What it holds is in the cache from here on, if it was not; all of it or, without room,
-     * nothing.
-     */
-    void wake() {
+    /** Restores offloaded KV data; if it does not fit, the session restarts at position 0. */
+    void restoreKv() {
         if (!kv.restore(held)) {
             truncate(0);
         }
@@ -280,9 +278,9 @@ final class StageSession {
         return next == ticket().stages().size() ? null : ticket().stages().get(next);
     }
 
-    /** Whether a worker's loss ends the session here. */
-    boolean needs(String workerId) {
-        return LostPeers.matters(ticket(), index, workerId);
+    /** True if losing the worker breaks this stage's part of the route. */
+    boolean dependsOn(String workerId) {
+        return LostPeers.dependsOn(ticket(), index, workerId);
     }
 
     @Nullable HeadGeneration generation() {
@@ -297,8 +295,8 @@ final class StageSession {
         return held;
     }
 
-    /** Those of the positions it holds that are no guesses. */
-    int sure() {
+    /** Returns the number of held positions, excluding draft tokens. */
+    int committedEnd() {
         return Math.min(held, drafts.first());
     }
 
@@ -310,68 +308,73 @@ final class StageSession {
         return end - held;
     }
 
-    /** Whether all that waits is one row whose token is wanted, and drafts behind it. */
-    boolean decodes() {
+    /** True if the queue holds exactly one row that requests a token, plus any draft tokens. */
+    boolean isDecoding() {
         return end > held
                 && waiting.first().wantToken()
                 && end - held == 1 + waiting.first().drafts();
     }
 
-    /** Whether drafts were computed last: what comes next may take their place. */
-    boolean drafted() {
+    /** True if the KV cache ends with draft tokens, which the next frame may replace. */
+    boolean hasComputedDrafts() {
         return drafts.tokens().length > 0;
     }
 
-    /** The guesses at the end of what is here, computed or not. */
+    /** Returns the draft tokens at the end of the session, computed or queued. */
     UnverifiedDrafts drafts() {
         return waiting.isEmpty() ? drafts : waiting.drafts();
     }
 
     /**
-     * Forgets what waits, and the drafts that were computed last: which of them came true, this
-     * stage would have learnt from the next frame, and that may never come.
+     * Discards queued rows and computed draft tokens: only the next frame would tell which drafts
+     * were accepted, and it may never arrive.
      */
     private void dropDrafts() {
         dropWaiting(held);
-        truncate(sure());
+        truncate(committedEnd());
         drafts = UnverifiedDrafts.NONE;
     }
 
     void touch(long nowNanos) {
-        activeNanos = nowNanos;
+        lastActiveNanos = nowNanos;
     }
 
-    long activeNanos() {
-        return activeNanos;
+    long lastActiveNanos() {
+        return lastActiveNanos;
     }
 
-    int asked() {
-        return asked;
+    int requestedFrom() {
+        return requestedFrom;
     }
 
-    long askedNanos() {
-        return askedNanos;
+    long requestedAtNanos() {
+        return requestedAtNanos;
     }
 
-    void ask(int position, long nowNanos) {
-        asked = position;
-        askedNanos = nowNanos;
+    void markRequested(int position, long nowNanos) {
+        requestedFrom = position;
+        requestedAtNanos = nowNanos;
     }
 
-    /** Takes a frame in place of all from its first position on; false if some lack before it. */
+    /**
+     * Queues a frame, replacing everything from its first position on; false if that leaves a gap.
+     */
     boolean accept(Frame frame, long arrivedNanos) {
         truncate(frame.firstPosition());
         if (end < frame.firstPosition()) {
             return false;
         }
-        asked = FrameRules.NOTHING_ASKED;
+        requestedFrom = FrameRules.NO_REQUEST;
         drafts = UnverifiedDrafts.NONE;
         waiting.add(frame, arrivedNanos);
         end = frame.endPosition();
         return true;
     }
 
-    /** Forgets all from {@code position} on, and more if the stage cannot go back just there. */
+    /**
+     * Discards the positions from {@code position} on, and more if the stage cannot roll back
+     * exactly there.
+     */
     void truncate(int position) {
         dropWaiting(position);
         if (position < held) {
@@ -379,30 +382,30 @@ final class StageSession {
             end = held;
             if (log != null) {
                 log.truncate(held);
-                behind.truncate(held);
+                downstreamState.truncate(held);
             }
         }
     }
 
     /**
-     * Puts up to {@code most} rows of the first frame that waits into a batch; there is one. The
-     * frames behind it wait for the next batch: a prompt's chunks are to follow each other through
-     * the ring, not to travel as one.
+     * Adds up to {@code maxRows} rows of the first queued frame, which must exist, to a batch.
+     * Later frames wait for the next batch, so that a prompt's chunks are pipelined through the
+     * route.
      */
-    BatchSlice fill(BatchInput rows, int width, int most) {
+    BatchSlice fill(BatchInput rows, int width, int maxRows) {
         int row = rows.count();
         long arrived = waiting.firstArrivedNanos();
         Frame frame = waiting.first();
-        if (frame.drafts() > 0 && frame.endPosition() - held > most) {
-            dropWaiting(frame.sureEnd()); // guesses are not worth a batch of their own
+        if (frame.drafts() > 0 && frame.endPosition() - held > maxRows) {
+            dropWaiting(frame.confirmedEnd()); // draft tokens are not worth a separate batch
             frame = waiting.first();
         }
         int from = held - frame.firstPosition();
-        int count = Math.min(frame.tokens().length - from, most);
+        int count = Math.min(frame.tokens().length - from, maxRows);
         boolean last = from + count == frame.tokens().length;
-        boolean want = last && frame.wantToken() && held < frame.sureEnd();
-        int guessed = want ? frame.drafts() : 0;
-        copy(frame, from, count, want ? guessed + 1 : 0, rows, width);
+        boolean wantToken = last && frame.wantToken() && held < frame.confirmedEnd();
+        int draftCount = wantToken ? frame.drafts() : 0;
+        copyRows(frame, from, count, wantToken ? draftCount + 1 : 0, rows, width);
         if (last) {
             waiting.removeFirst();
         }
@@ -412,52 +415,54 @@ final class StageSession {
                 row,
                 held,
                 filled,
-                want,
-                guessed,
-                from == 0 ? frame.cameTrue() : new int[0],
+                wantToken,
+                draftCount,
+                from == 0 ? frame.acceptedDrafts() : new int[0],
                 arrived,
                 frame.computedMicros());
     }
 
-    /** On an earlier route positions up to {@code position} were computed, here or elsewhere. */
-    void reached(int position) {
-        reached = Math.max(reached, position);
+    /** Records that the positions below {@code position} have been computed, here or elsewhere. */
+    void markReached(int position) {
+        highWaterMark = Math.max(highWaterMark, position);
     }
 
     /**
-     * The batch with this slice is computed.
+     * Records that the slice has been computed.
      *
-     * @return how many of its rows were computed for the session before, here or elsewhere
+     * @return how many of its rows had been computed for this session before, here or elsewhere
      */
-    int computed(BatchSlice slice) {
-        int again = Math.clamp((long) reached - slice.firstPosition(), 0, slice.count());
-        reached(slice.endPosition() - slice.drafts()); // who guesses wrong computes nothing again
+    int onComputed(BatchSlice slice) {
+        int recomputed = Math.clamp((long) highWaterMark - slice.firstPosition(), 0, slice.count());
+        markReached(
+                slice.endPosition()
+                        - slice.drafts()); // replacing a rejected draft token is not recomputation
         held = slice.endPosition();
-        drafts = UnverifiedDrafts.last(slice.drafts(), slice.tokens(), held);
+        drafts = UnverifiedDrafts.ofLast(slice.drafts(), slice.tokens(), held);
         if (downstream() == null) {
-            tokens.remember(slice, ticket().maxPositions());
+            tokens.append(slice, ticket().maxPositions());
         }
-        return again;
+        return recomputed;
     }
 
-    /** Chooses the token at {@code position}, which follows what {@code row} holds. Tail only. */
+    /** Samples the token at {@code position} from the logits of {@code row}. Tail only. */
     int sample(int row, int position) throws StageException {
         return tokens.sample(row, position, sampling);
     }
 
-    /** How likely the chosen token and others were, as far as the session asks for it. */
-    List<TokenLogprob> chances(int row, int chosen) {
-        return tokens.chances(row, chosen, sampling);
+    /** Returns the logprobs of the sampled token and its top alternatives, if requested. */
+    List<TokenLogprob> logprobs(int row, int sampled) {
+        return tokens.logprobs(row, sampled, sampling);
     }
 
-    /** Whether the hidden state is told that a token was chosen from. */
+    /** True if the final hidden state is returned with each token. */
     boolean wantsEmbedding() {
         return sampling.embedding();
     }
 
-    /** Gives everything back but the sequence's id. */
+    /** Releases everything except the sequence id. */
     void close() {
-        arrival = null;
+        incomingTransfer = null;
         dropWaiting(0);
         held = 0;
         end = 0;
@@ -469,16 +474,19 @@ final class StageSession {
     }
 
     /**
-     * @param wanted behind how many of the last rows a token may be chosen
+     * Copies rows of a frame into the batch.
+     *
+     * @param logitRows how many of the last rows need logits
      */
-    private void copy(Frame frame, int from, int count, int wanted, BatchInput rows, int width) {
+    private void copyRows(
+            Frame frame, int from, int count, int logitRows, BatchInput rows, int width) {
         int row = rows.count();
         for (int i = 0; i < count; i++) {
             int position = frame.firstPosition() + from + i;
-            rows.add(frame.tokens()[from + i], position, kv.sequence(), i >= count - wanted);
+            rows.add(frame.tokens()[from + i], position, kv.sequence(), i >= count - logitRows);
         }
-        if (wanted > 0 && sampling.embedding()) {
-            rows.wantNormed();
+        if (logitRows > 0 && sampling.embedding()) {
+            rows.requestEmbeddings();
         }
         if (index > 0) {
             FrameTensors.read(frame, from, count, width, rows.hidden, row);

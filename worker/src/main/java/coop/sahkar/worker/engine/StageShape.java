@@ -3,32 +3,32 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.Span;
 
 /**
- * What a loaded shard is and what it has room for.
+ * The dimensions and capacity of a loaded shard.
  *
- * @param span the blocks it holds
- * @param blockCount how many blocks the whole model has
- * @param width floats of one hidden state (n_embd)
- * @param vocabulary tokens in the vocabulary; 0 unless the stage is the head or the tail
- * @param kvCells positions its KV cache holds, over all sequences
- * @param maxSequences sequences its KV cache can tell apart; ids are {@code [0, maxSequences)}
- * @param maxRows rows one {@link Stage#compute} takes at most
+ * @param span the blocks that it holds
+ * @param blockCount the number of blocks in the whole model
+ * @param width the number of floats in one hidden state (n_embd)
+ * @param vocabularySize the vocabulary size; 0 unless the stage is the head or the tail
+ * @param kvCells the KV cache capacity in positions, over all sequences
+ * @param maxSequences the number of sequences in the KV cache; IDs are {@code [0, maxSequences)}
+ * @param maxRows the maximum number of rows in one {@link Stage#compute}
  */
 public record StageShape(
         Span span,
         int blockCount,
         int width,
-        int vocabulary,
+        int vocabularySize,
         int kvCells,
         int maxSequences,
         int maxRows) {
 
-    /** Whether rows come in as tokens. */
-    public boolean head() {
+    /** Returns true if the stage takes token IDs as input. */
+    public boolean isHead() {
         return span.isHead();
     }
 
-    /** Whether results go out as logits. */
-    public boolean tail() {
+    /** Returns true if the stage outputs logits. */
+    public boolean isTail() {
         return span.isTail(blockCount);
     }
 }

@@ -1,41 +1,39 @@
 package coop.sahkar.worker.engine;
 
 /**
- * How a stage fares, for reports.
+ * A snapshot of a stage's statistics, for reports.
  *
- * @param kvCells positions its KV holds in all
- * @param kvReserved positions reserved by sessions
+ * @param kvCells KV cache size, in tokens
+ * @param kvReserved KV cells reserved by sessions
  * @param sessions open sessions
- * @param queuedRows rows that wait
- * @param decodeMicros mean time of one batch of decode rows in the last interval; 0 when idle
+ * @param queuedRows rows waiting to be computed
+ * @param decodeMicros mean decode batch time in the last interval; 0 when idle
  * @param rowsComputed rows computed since the shard was loaded
- * @param rowsAgain those of them that had been computed for their session before, here or by the
- *     worker that was lost
- * @param batches batches computed since then
- * @param droppedMessages messages of unknown sessions or routes, dropped
- * @param waitedFrames frames behind a gap, dropped because they come again
- * @param asked how often positions were asked for
- * @param resentFrames frames sent again
- * @param reopened sessions that were taken over to a newer route with what they held
- * @param repairs routes that this head has renewed
+ * @param rowsRecomputed computed rows that had been computed for their session before, here or on a
+ *     lost worker
+ * @param batches batches computed since the shard was loaded
+ * @param droppedMessages messages dropped for an unknown session or epoch
+ * @param gapDroppedFrames frames dropped after a gap because they will be resent
+ * @param resendRequests requests to upstream to resend positions
+ * @param resentFrames frames resent downstream
+ * @param reopened sessions moved to a newer route with their KV cache
+ * @param repairs routes that this head has repaired
  * @param hops decode rows whose overhead was measured
- * @param hopMicrosP50 half of them took at most this from arrival to sending, computing and waiting
- *     for another batch's computing left out
- * @param hopMicrosP99 99 of 100 took at most this
- * @param loneDecodeMicros median of the latest computations of one token of a session that had the
- *     stage for itself
- * @param loneTokenMicros median time from one of those to the next: once round the ring
- * @param loneOutsideMicros median of what of that time no stage of the route computed; a head's
- *     only
- * @param resting sessions kept for a chat's next turn, not counted in {@code sessions}
- * @param restingCells positions they hold, given up to whoever needs the room
- * @param restingBytes memory in which they hold them outside the KV cache
- * @param rowsReused positions that a chat's next turn found here, and that were not computed again
- * @param moved sessions whose KV came here from a worker that left
- * @param rowsMoved positions it held, which were not computed again
- * @param notMoved sessions that took such a worker's place and had to compute after all
- * @param drafts tokens that this head guessed and had computed ahead
- * @param draftsRight those that came true: so many trips round the ring were saved
+ * @param hopMicrosP50 median time from arrival to sending, excluding compute and waiting for
+ *     another batch
+ * @param hopMicrosP99 99th percentile of that time
+ * @param soloDecodeMicros median recent compute time per token while only one session was open
+ * @param soloRoundTripMicros median time between two such tokens: one round trip through the route
+ * @param soloOverheadMicros median part of that time in which no stage computed; head only
+ * @param cachedSessions sessions in the prefix cache, not counted in {@code sessions}
+ * @param cachedCells positions they hold, evicted on demand
+ * @param cachedBytes memory they use outside the KV cache
+ * @param rowsReused positions served from the prefix cache instead of being recomputed
+ * @param kvTransfers sessions whose KV cache was received from a leaving worker
+ * @param rowsTransferred positions received that way instead of being recomputed
+ * @param kvTransferFailures sessions whose KV cache transfer failed and that were recomputed
+ * @param drafts draft tokens sent by this head
+ * @param draftsAccepted draft tokens accepted; each saved one round trip
  */
 public record StageStats(
         int kvCells,
@@ -44,26 +42,26 @@ public record StageStats(
         int queuedRows,
         int decodeMicros,
         long rowsComputed,
-        long rowsAgain,
+        long rowsRecomputed,
         long batches,
         long droppedMessages,
-        long waitedFrames,
-        long asked,
+        long gapDroppedFrames,
+        long resendRequests,
         long resentFrames,
         long reopened,
         long repairs,
         long hops,
         int hopMicrosP50,
         int hopMicrosP99,
-        int loneDecodeMicros,
-        int loneTokenMicros,
-        int loneOutsideMicros,
-        int resting,
-        int restingCells,
-        long restingBytes,
+        int soloDecodeMicros,
+        int soloRoundTripMicros,
+        int soloOverheadMicros,
+        int cachedSessions,
+        int cachedCells,
+        long cachedBytes,
         long rowsReused,
-        long moved,
-        long rowsMoved,
-        long notMoved,
+        long kvTransfers,
+        long rowsTransferred,
+        long kvTransferFailures,
         long drafts,
-        long draftsRight) {}
+        long draftsAccepted) {}

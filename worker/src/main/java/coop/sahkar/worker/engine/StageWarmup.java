@@ -31,19 +31,19 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Takes a stage that was just loaded through sessions that nobody asked for, so that the first real
- * one does not wait for weights to be read, graphs to be planned and code to be compiled: it may be
- * one that was just saved from a lost worker, and whose reader waits. Nothing is sent, and nothing
- * is left in the KV.
+ * Warms up a freshly loaded stage with synthetic sessions, so that the first real one does not wait
+ * for weights to be paged in, graphs to be planned and code to be JIT-compiled. That session may be
+ * failing over from a lost worker while its client waits. Sends nothing and leaves the KV cache
+ * empty.
  */
 public final class StageWarmup {
-    /** No session is begun that would, at the pace of the one before, end later than this. */
-    private static final long MOST_NANOS = TimeUnit.MILLISECONDS.toNanos(700);
+    /** Time budget; a session is skipped if, at the previous one's speed, it would end later. */
+    private static final long MAX_NANOS = TimeUnit.MILLISECONDS.toNanos(700);
 
-    /** Rows of each session's prompt: on a slow machine the larger ones are left out. */
-    private static final int[] PROMPTS = {1, 16, 128};
+    /** Prompt length of each session; a slow machine skips the longer ones. */
+    private static final int[] PROMPT_LENGTHS = {1, 16, 128};
 
-    private static final int DECODES = 24;
+    private static final int DECODE_STEPS = 24;
     private static final int EPOCH = 1;
     private static final Sampling SAMPLING =
             new Sampling(
@@ -71,7 +71,7 @@ public final class StageWarmup {
         this.vocabulary = loaded.vocabulary();
         this.nanoClock = nanoClock;
         this.route = route(shape);
-        this.index = shape.head() ? 0 : 1;
+        this.index = shape.isHead() ? 0 : 1;
         this.core =
                 new StageCore(
                         loaded,
@@ -87,15 +87,15 @@ public final class StageWarmup {
     }
 
     /**
-     * Rehearses, for less than a second unless the very first row takes longer.
+     * Warms up a stage, for under a second unless the very first row takes longer.
      *
-     * @param loaded a stage without sessions, on the thread that owns it
+     * @param loaded a stage without sessions; call on the thread that owns it
      */
-    public static void of(LoadedStage loaded) {
-        of(loaded, Time.system()::nanoTime);
+    public static void warmUp(LoadedStage loaded) {
+        warmUp(loaded, Time.system()::nanoTime);
     }
 
-    static void of(LoadedStage loaded, LongSupplier nanoClock) {
+    static void warmUp(LoadedStage loaded, LongSupplier nanoClock) {
         StageShape shape = loaded.stage().shape();
         try (Arena arena = Arena.ofConfined()) {
             BatchInput rows = new BatchInput(arena, shape.maxRows(), shape.width());
@@ -104,21 +104,26 @@ public final class StageWarmup {
     }
 
     private void run() {
-        long began = nanoClock.getAsLong();
-        long last = began;
-        for (int i = 0; i < PROMPTS.length; i++) {
+        long startNanos = nanoClock.getAsLong();
+        long previousStartNanos = startNanos;
+        for (int i = 0; i < PROMPT_LENGTHS.length; i++) {
             long now = nanoClock.getAsLong();
-            long estimate = i == 0 ? 0 : (now - last) * PROMPTS[i] / (PROMPTS[i - 1] + DECODES);
-            boolean fits = PROMPTS[i] + DECODES < shape.kvCells();
-            if (!fits || now - began + estimate > MOST_NANOS) {
+            long estimate =
+                    i == 0
+                            ? 0
+                            : (now - previousStartNanos)
+                                    * PROMPT_LENGTHS[i]
+                                    / (PROMPT_LENGTHS[i - 1] + DECODE_STEPS);
+            boolean fits = PROMPT_LENGTHS[i] + DECODE_STEPS < shape.kvCells();
+            if (!fits || now - startNanos + estimate > MAX_NANOS) {
                 return;
             }
-            last = now;
-            session(i + 1, PROMPTS[i], began + MOST_NANOS);
+            previousStartNanos = now;
+            runSession(i + 1, PROMPT_LENGTHS[i], startNanos + MAX_NANOS);
         }
     }
 
-    private void session(int number, int promptRows, long endNanos) {
+    private void runSession(int number, int promptRows, long endNanos) {
         Ticket ticket =
                 new Ticket(
                         new SessionId(0, number),
@@ -127,28 +132,28 @@ public final class StageWarmup {
                         shape.blockCount(),
                         route,
                         "",
-                        promptRows + DECODES + 1,
+                        promptRows + DECODE_STEPS + 1,
                         Long.MAX_VALUE,
                         0);
         SealedTicket sealed = new SealedTicket(ticket, new byte[0], new byte[0], "");
-        if (shape.head()) {
-            asHead(sealed, promptRows, endNanos);
+        if (shape.isHead()) {
+            runAsHead(sealed, promptRows, endNanos);
         } else {
-            behind(sealed, promptRows, endNanos);
+            runDownstream(sealed, promptRows, endNanos);
         }
     }
 
-    private void asHead(SealedTicket sealed, int promptRows, long endNanos) {
-        Vocabulary words = vocabulary;
-        if (words == null) {
+    private void runAsHead(SealedTicket sealed, int promptRows, long endNanos) {
+        Vocabulary tokenizer = vocabulary;
+        if (tokenizer == null) {
             throw new IllegalStateException("a head without a vocabulary");
         }
-        int word = 0;
-        while (word < words.size() - 1 && words.endsGeneration(word)) {
-            word++;
+        int tokenId = 0;
+        while (tokenId < tokenizer.size() - 1 && tokenizer.isEndOfGeneration(tokenId)) {
+            tokenId++;
         }
         int[] prompt = new int[promptRows];
-        Arrays.fill(prompt, word);
+        Arrays.fill(prompt, tokenId);
         SessionId id = sealed.ticket().session();
         core.start(
                 new GenerationStart(
@@ -156,31 +161,31 @@ public final class StageWarmup {
                         SAMPLING,
                         prompt,
                         new int[0],
-                        DECODES,
-                        new TextAssembler(words, List.of(), 0),
+                        DECODE_STEPS,
+                        new TextAssembler(tokenizer, List.of(), 0),
                         new NoOpSink(),
                         EPOCH,
                         0));
         compute();
-        for (int i = 0; i < DECODES && nanoClock.getAsLong() < endNanos; i++) {
-            Token token = new Token(id, EPOCH, promptRows + i, word);
+        for (int i = 0; i < DECODE_STEPS && nanoClock.getAsLong() < endNanos; i++) {
+            Token token = new Token(id, EPOCH, promptRows + i, tokenId);
             core.accept(new Tokens(List.of(token)), nanoClock.getAsLong());
             compute();
         }
         core.cancel(id, EPOCH);
     }
 
-    private void behind(SealedTicket sealed, int promptRows, long endNanos) {
+    private void runDownstream(SealedTicket sealed, int promptRows, long endNanos) {
         SessionId id = sealed.ticket().session();
         core.accept(new Open(sealed, index, SAMPLING), nanoClock.getAsLong());
-        frame(id, 0, promptRows);
-        for (int i = 0; i < DECODES && nanoClock.getAsLong() < endNanos; i++) {
-            frame(id, promptRows + i, 1);
+        feedFrame(id, 0, promptRows);
+        for (int i = 0; i < DECODE_STEPS && nanoClock.getAsLong() < endNanos; i++) {
+            feedFrame(id, promptRows + i, 1);
         }
         core.accept(new Close(id, EPOCH), nanoClock.getAsLong());
     }
 
-    private void frame(SessionId id, int first, int rows) {
+    private void feedFrame(SessionId id, int first, int rows) {
         int bytes = rows * shape.width() * Float.BYTES;
         ByteBuffer hidden = ByteBuffer.allocate(bytes).order(ByteOrder.LITTLE_ENDIAN);
         while (hidden.hasRemaining()) {
@@ -200,43 +205,42 @@ public final class StageWarmup {
     }
 
     private void compute() {
-        while (core.ready()) {
-            core.work().compute();
+        while (core.hasWork()) {
+            core.executor().compute();
         }
     }
 
-    /** A route whose other workers nobody is. */
+    /** Builds a route with placeholder workers around this stage. */
     private static List<RouteStage> route(StageShape shape) {
         List<RouteStage> stages = new ArrayList<>();
-        Span own = shape.span();
-        if (own.first() > 0) {
-            stages.add(new RouteStage("before", "", new Span(0, own.first())));
+        Span span = shape.span();
+        if (span.first() > 0) {
+            stages.add(new RouteStage("before", "", new Span(0, span.first())));
         }
-        stages.add(new RouteStage("here", "", own));
-        if (own.end() < shape.blockCount()) {
-            stages.add(new RouteStage("behind", "", new Span(own.end(), shape.blockCount())));
+        stages.add(new RouteStage("here", "", span));
+        if (span.end() < shape.blockCount()) {
+            stages.add(new RouteStage("behind", "", new Span(span.end(), shape.blockCount())));
         }
         return stages;
     }
 
-    /** Nobody listens. */
     private static final class NoOpSink implements GenerationSink {
         @Override
-        public void prefilled(int positions) {}
+        public void onPrefill(int positions) {}
 
         @Override
-        public void delta(int position, int[] tokens, String text) {}
+        public void onDelta(int position, int[] tokens, String text) {}
 
         @Override
-        public void finished(GenerationEnd end) {}
+        public void onFinished(GenerationEnd end) {}
 
         @Override
-        public void rerouted(SealedTicket route, long repairMicros) {}
+        public void onRerouted(SealedTicket route, long repairMicros) {}
 
         @Override
-        public void failed(Problem problem, String workerId) {}
+        public void onFailed(Problem problem, String workerId) {}
 
         @Override
-        public void leaving() {}
+        public void onHeadLeaving() {}
     }
 }

@@ -12,12 +12,11 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A {@link StageEngine} without its thread: the same mailbox and the same core, and a caller that
- * decides when they get their turn, in whatever time it keeps. For simulations; not safe for use by
- * several threads.
+ * A {@link StageEngine} without a thread, for simulations: the same mailbox and core, stepped by
+ * the caller on its own clock. Not thread-safe.
  */
 public final class SteppedEngine extends EngineInbox {
-    /** How often time is looked at while there are sessions, as in {@link StageEngine}. */
+    /** Interval of timeout checks while sessions are open, as in {@link StageEngine}. */
     public static final long TICK_MILLIS = StageEngine.TICK_MILLIS;
 
     private final StageMetrics meter;
@@ -25,19 +24,19 @@ public final class SteppedEngine extends EngineInbox {
     private final LongSupplier nanoClock;
     private final StageCore core;
     private final Links links;
-    private long computesNanos;
-    private long tickedNanos;
+    private long computeNanos;
+    private long lastTickNanos;
 
     /**
-     * One session as it lies in the stage.
+     * The state of one session in the stage.
      *
-     * @param session the session
-     * @param epoch number of its route
+     * @param session the session id
+     * @param epoch the epoch of its route
      * @param sequence the KV sequence it owns
-     * @param held positions in the KV
-     * @param end those and the ones that wait
+     * @param held positions in the KV cache
+     * @param end held plus queued positions
      * @param maxPositions positions reserved for it
-     * @param logBytes what its boundary log keeps
+     * @param logBytes memory used by its boundary log
      */
     public record SessionSnapshot(
             SessionId session,
@@ -47,13 +46,16 @@ public final class SteppedEngine extends EngineInbox {
             int end,
             int maxPositions,
             long logBytes) {
-        /** Whether its KV is not in the cache: it rests, or goes to another worker. */
-        public boolean outside() {
-            return sequence == SessionKv.NONE;
+        /**
+         * True if its KV data is outside the cache, because it is a cached prefix or being
+         * transferred.
+         */
+        public boolean isOffloaded() {
+            return sequence == SessionKv.NO_SEQUENCE;
         }
     }
 
-    /** A stage that computes in as much time as {@link #compute} is told. */
+    /** Makes a batch appear to take the time passed to {@link SteppedEngine#compute}. */
     private final class PacedStage implements Stage {
         private final Stage stage;
 
@@ -73,7 +75,7 @@ public final class SteppedEngine extends EngineInbox {
 
         @Override
         public void compute(BatchInput rows) throws StageException {
-            computesNanos = 0;
+            computeNanos = 0;
             stage.compute(rows);
         }
 
@@ -88,8 +90,8 @@ public final class SteppedEngine extends EngineInbox {
         }
 
         @Override
-        public MemorySegment normed(int row) {
-            return stage.normed(row);
+        public MemorySegment embedding(int row) {
+            return stage.embedding(row);
         }
 
         @Override
@@ -103,13 +105,13 @@ public final class SteppedEngine extends EngineInbox {
         }
 
         @Override
-        public @Nullable OffloadedKv park(int sequence, long mostBytes) {
-            return stage.park(sequence, mostBytes);
+        public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
+            return stage.offload(sequence, maxBytes);
         }
 
         @Override
-        public boolean unpark(OffloadedKv parked, int sequence) {
-            return stage.unpark(parked, sequence);
+        public boolean restore(OffloadedKv parked, int sequence) {
+            return stage.restore(parked, sequence);
         }
 
         @Override
@@ -118,13 +120,13 @@ public final class SteppedEngine extends EngineInbox {
         }
 
         @Override
-        public @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces) {
-            return stage.adopt(positions, pieces);
+        public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> pieces) {
+            return stage.importKv(positions, pieces);
         }
 
         @Override
-        public TokenSampler sampler(Sampling sampling) {
-            return stage.sampler(sampling);
+        public TokenSampler newSampler(Sampling sampling) {
+            return stage.newSampler(sampling);
         }
 
         @Override
@@ -134,13 +136,13 @@ public final class SteppedEngine extends EngineInbox {
     }
 
     /**
-     * An engine with no sessions.
+     * Creates an engine with no sessions.
      *
      * @param loaded the shard
-     * @param links the way to other stages
-     * @param logs what the boundary logs of its worker share
-     * @param rerouting where a head asks for other routes
-     * @param nanoClock the time
+     * @param links connections to other stages
+     * @param logs storage shared by the worker's boundary logs
+     * @param rerouting requests replacement routes for a head
+     * @param nanoClock the simulated clock
      */
     public SteppedEngine(
             LoadedStage loaded,
@@ -155,9 +157,9 @@ public final class SteppedEngine extends EngineInbox {
         this.nanoClock = nanoClock;
         this.links = links;
         this.meter = new StageMetrics(limits);
-        this.tickedNanos = nanoClock.getAsLong();
+        this.lastTickNanos = nanoClock.getAsLong();
         BatchInput rows = new BatchInput(Arena.ofAuto(), shape.maxRows(), shape.width());
-        LongSupplier pacedClock = () -> nanoClock.getAsLong() - computesNanos;
+        LongSupplier pacedClock = () -> nanoClock.getAsLong() - computeNanos;
         this.core =
                 new StageCore(
                         new LoadedStage(new PacedStage(loaded.stage()), loaded.vocabulary()),
@@ -169,86 +171,88 @@ public final class SteppedEngine extends EngineInbox {
                         meter,
                         pacedClock,
                         pacedClock,
-                        this::ask);
+                        this::requestRoute);
     }
 
     @Override
     public boolean offer(StageMessage message) {
         long now = nanoClock.getAsLong();
-        vouch(message, meter, links, now);
-        return mailbox.offer(new EngineEvent.FromPeer(message, now)) == Mailbox.OfferResult.TAKEN;
+        answerProbeIfBusy(message, meter, links, now);
+        return mailbox.offer(new EngineEvent.FromPeer(message, now))
+                == Mailbox.OfferResult.ACCEPTED;
     }
 
     /**
-     * Takes in what has come and looks at the time if that is due.
+     * Handles all queued events and runs timeouts if they are due.
      *
-     * @return whether a batch can be computed now
+     * @return true if a batch can be computed now
      */
-    public boolean take() {
+    public boolean processMailbox() {
         try {
-            mailbox.take(core.waitingRows(), 0).forEach(inbound -> inbound.handTo(core));
+            mailbox.take(core.waitingRows(), 0).forEach(event -> event.dispatch(core));
         } catch (InterruptedException e) {
             throw new IllegalStateException("nobody waits here", e);
         }
         long now = nanoClock.getAsLong();
-        if (now - tickedNanos >= TimeUnit.MILLISECONDS.toNanos(TICK_MILLIS)) {
-            tickedNanos = now;
+        if (now - lastTickNanos >= TimeUnit.MILLISECONDS.toNanos(TICK_MILLIS)) {
+            lastTickNanos = now;
             core.tick();
         }
-        if (!core.ready()) {
-            core.rest();
+        if (!core.hasWork()) {
+            core.onIdle();
             return false;
         }
-        meter.begins(core.waitingRows(), now);
+        meter.markBusy(core.waitingRows(), now);
         return true;
     }
 
-    /** Computes one batch that was begun so long ago, and sends what it made. */
+    /** Computes one batch as if it had started {@code nanos} ago, and sends its outputs. */
     public void compute(long nanos) {
-        computesNanos = nanos;
-        core.work().compute();
-        computesNanos = 0;
+        computeNanos = nanos;
+        core.executor().compute();
+        computeNanos = 0;
     }
 
-    /** Fails what still runs with a sentence. */
+    /** Fails all running sessions with the given problem. */
     public void close(Problem problem) {
         core.failAll(problem);
         mailbox.close();
     }
 
-    /** Rows that wait to be computed. */
+    /** Returns the number of rows waiting to be computed. */
     public int waitingRows() {
         return core.waitingRows();
     }
 
-    /** The sessions that are open. */
+    /** Returns the open sessions. */
     public List<SessionSnapshot> sessions() {
-        return core.sessions().stream().map(SteppedEngine::look).toList();
+        return core.sessions().stream().map(SteppedEngine::snapshot).toList();
     }
 
-    /** The sessions that rest. */
-    public List<SessionSnapshot> resting() {
-        return core.resting().stream().map(SteppedEngine::look).toList();
+    /** Returns the sessions in the prefix cache. */
+    public List<SessionSnapshot> cachedSessions() {
+        return core.cachedSessions().stream().map(SteppedEngine::snapshot).toList();
     }
 
     /**
-     * With no session open: how long until one that rests is given up; the longest time if none.
+     * Returns the time until the next cached session expires; {@code Long.MAX_VALUE} if there is
+     * none.
      */
     public long idleNanos() {
         return core.idleNanos();
     }
 
-    /** Whether no session is open. */
-    public boolean idle() {
+    /** True if no session is open. */
+    public boolean isIdle() {
         return meter.sessions.get() == 0;
     }
 
-    /** How the stage fares. */
+    /** Returns the current statistics. */
     public StageStats stats() {
-        return meter.read(shape.kvCells(), mailbox.queuedRows(), nanoClock.getAsLong());
+        return meter.snapshot(shape.kvCells(), mailbox.queuedRows(), nanoClock.getAsLong());
     }
 
-    private static SessionSnapshot look(StageSession session) {
+    private static SessionSnapshot snapshot(StageSession session) {
         BoundaryLog log = session.log();
         return new SessionSnapshot(
                 session.id(),

@@ -8,7 +8,10 @@ import java.util.List;
 import java.util.OptionalInt;
 import org.jspecify.annotations.Nullable;
 
-/** The tokens of one session as the tail knows them, and how it chooses the next. */
+/**
+ * A session's token history on the tail stage, and the sampler that uses it to choose the next
+ * token.
+ */
 final class TokenHistory {
     private final Stage stage;
     private int[] tokens = new int[0];
@@ -18,8 +21,10 @@ final class TokenHistory {
         this.stage = stage;
     }
 
-    /** A slice is computed, of a session that may have so many positions. */
-    void remember(BatchSlice slice, int maxPositions) {
+    /**
+     * Records the tokens of a computed slice; the history never grows beyond {@code maxPositions}.
+     */
+    void append(BatchSlice slice, int maxPositions) {
         int needed = slice.endPosition();
         if (tokens.length < needed) {
             int grown = Math.max(needed, tokens.length + tokens.length / 2);
@@ -28,34 +33,34 @@ final class TokenHistory {
         System.arraycopy(slice.tokens(), 0, tokens, slice.firstPosition(), slice.count());
     }
 
-    /** They are these: another tail has told them. */
-    void are(int[] told) {
-        tokens = told;
+    /** Replaces the token history with one from the previous tail or from a shared prefix. */
+    void setTokens(int[] history) {
+        tokens = history;
     }
 
-    /** The first of them. */
+    /** Returns a copy of the first {@code count} tokens. */
     int[] first(int count) {
         return Arrays.copyOf(tokens, count);
     }
 
     /**
-     * Chooses the token at {@code position} by those before it.
+     * Samples the token at {@code position}, given the preceding ones.
      *
      * @throws StageException if the logits are unusable, which is not the request's fault
      */
     int sample(int row, int position, Sampling sampling) throws StageException {
-        OptionalInt forced = sampling.forced().at(position);
+        OptionalInt forced = sampling.forced().tokenAt(position);
         if (forced.isPresent()) {
             requireUsableLogits(row);
             return forced.getAsInt();
         }
-        TokenSampler mine = sampler;
-        if (mine == null) {
-            mine = stage.sampler(sampling);
-            sampler = mine;
+        TokenSampler current = sampler;
+        if (current == null) {
+            current = stage.newSampler(sampling);
+            sampler = current;
         }
         try {
-            return mine.sample(stage.logits(row), position, tokens);
+            return current.sample(stage.logits(row), position, tokens);
         } catch (IllegalStateException e) {
             requireUsableLogits(row); // only after a failure: the sampler scans them anyway
             throw e;
@@ -66,7 +71,7 @@ final class TokenHistory {
     private void requireUsableLogits(int row) throws StageException {
         MemorySegment logits = stage.logits(row);
         float max = Float.NEGATIVE_INFINITY;
-        for (int id = 0; id < stage.shape().vocabulary(); id++) {
+        for (int id = 0; id < stage.shape().vocabularySize(); id++) {
             max = Math.max(max, logits.getAtIndex(ValueLayout.JAVA_FLOAT, id)); // propagates NaN
         }
         if (!Float.isFinite(max)) {
@@ -77,18 +82,18 @@ final class TokenHistory {
         }
     }
 
-    /** How likely the chosen token and others were, as far as the session asks for it. */
-    List<TokenLogprob> chances(int row, int chosen, Sampling sampling) {
-        return sampling.chances() == 0
+    /** Returns the logprobs of the sampled token and its top alternatives, if requested. */
+    List<TokenLogprob> logprobs(int row, int sampled, Sampling sampling) {
+        return sampling.logprobs() == 0
                 ? List.of()
                 : TokenLogprob.of(
                         stage.logits(row),
-                        stage.shape().vocabulary(),
-                        chosen,
-                        sampling.chances() - 1);
+                        stage.shape().vocabularySize(),
+                        sampled,
+                        sampling.logprobs() - 1);
     }
 
-    /** The next one is chosen afresh, perhaps in another way. */
+    /** Closes the sampler; the next sample creates a new one, possibly with other parameters. */
     void closeSampler() {
         if (sampler != null) {
             sampler.close();

@@ -6,61 +6,62 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * How likely a token was, by the model's own output.
+ * The log probability of a token according to the model's raw logits.
  *
- * @param token its id
- * @param logProbability natural logarithm of its probability; finite, at most 0
+ * @param token the token ID
+ * @param logprob the natural logarithm of the probability; finite and at most 0
  */
-public record TokenLogprob(int token, float logProbability) {
-    /** Stands for "impossible", which JSON could not say. */
-    static final float LEAST = -9_999;
+public record TokenLogprob(int token, float logprob) {
+    /** Replaces negative infinity, which JSON cannot represent. */
+    static final float MIN_LOGPROB = -9_999;
 
     /**
-     * The chances at one position, the logarithm of the softmax of its logits.
+     * Computes the logprobs at one position as the log-softmax of its logits.
      *
-     * @param logits {@code vocabulary} F32
-     * @param chosen the token that was chosen
-     * @param likeliest how many of the likeliest to tell
-     * @return the chosen token's, then the likeliest, likeliest first, of equals the lower id first
+     * @param logits one F32 value per vocabulary entry
+     * @param sampled the sampled token
+     * @param topCount the number of top logprobs to return
+     * @return the sampled token's logprob, then the top logprobs in descending order, with ties
+     *     ordered by token ID
      */
     public static List<TokenLogprob> of(
-            MemorySegment logits, int vocabulary, int chosen, int likeliest) {
-        int count = Math.min(likeliest, vocabulary);
+            MemorySegment logits, int vocabularySize, int sampled, int topCount) {
+        int count = Math.min(topCount, vocabularySize);
         int[] top = new int[count];
         int found = 0;
-        double best = Double.NEGATIVE_INFINITY;
-        for (int id = 0; id < vocabulary; id++) {
-            float logit = at(logits, id);
-            best = Math.max(best, logit);
-            if (found < count || (count > 0 && logit > at(logits, top[count - 1]))) {
+        double maxLogit = Double.NEGATIVE_INFINITY;
+        for (int id = 0; id < vocabularySize; id++) {
+            float logit = logitAt(logits, id);
+            maxLogit = Math.max(maxLogit, logit);
+            if (found < count || (count > 0 && logit > logitAt(logits, top[count - 1]))) {
                 found = Math.min(found + 1, count);
-                int place = found - 1;
-                while (place > 0 && at(logits, top[place - 1]) < logit) {
-                    top[place] = top[place - 1];
-                    place--;
+                int index = found - 1;
+                while (index > 0 && logitAt(logits, top[index - 1]) < logit) {
+                    top[index] = top[index - 1];
+                    index--;
                 }
-                top[place] = id;
+                top[index] = id;
             }
         }
         double sum = 0;
-        for (int id = 0; id < vocabulary; id++) {
-            sum += Math.exp(at(logits, id) - best);
+        for (int id = 0; id < vocabularySize; id++) {
+            sum += Math.exp(logitAt(logits, id) - maxLogit);
         }
-        double norm = best + Math.log(sum);
-        List<TokenLogprob> chances = new ArrayList<>(count + 1);
-        chances.add(chance(logits, chosen, norm));
+        double logSumExp = maxLogit + Math.log(sum);
+        List<TokenLogprob> logprobs = new ArrayList<>(count + 1);
+        logprobs.add(logprobOf(logits, sampled, logSumExp));
         for (int id : top) {
-            chances.add(chance(logits, id, norm));
+            logprobs.add(logprobOf(logits, id, logSumExp));
         }
-        return chances;
+        return logprobs;
     }
 
-    private static TokenLogprob chance(MemorySegment logits, int id, double norm) {
-        double log = at(logits, id) - norm;
-        return new TokenLogprob(id, (float) Math.clamp(log, LEAST, 0));
+    private static TokenLogprob logprobOf(MemorySegment logits, int id, double logSumExp) {
+        double log = logitAt(logits, id) - logSumExp;
+        return new TokenLogprob(id, (float) Math.clamp(log, MIN_LOGPROB, 0));
     }
 
-    private static float at(MemorySegment logits, int id) {
+    private static float logitAt(MemorySegment logits, int id) {
         return logits.getAtIndex(ValueLayout.JAVA_FLOAT, id);
     }
 }

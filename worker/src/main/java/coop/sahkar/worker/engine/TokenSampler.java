@@ -3,19 +3,18 @@ package coop.sahkar.worker.engine;
 import java.lang.foreign.MemorySegment;
 
 /**
- * Chooses tokens for one session at the tail. A choice is a function of the logits, the sampling
- * parameters with their seed, the position, and the tokens before it, and of nothing else: not of
- * earlier calls, of the batch, or of time. So a position that is sampled again gives the same
- * token. Confined to the stage's thread.
+ * Samples tokens for one session at the tail. The result depends only on the logits, the sampling
+ * parameters and seed, the position and the preceding tokens, and never on earlier calls, the batch
+ * or the time. Sampling a position again therefore yields the same token. Confined to the stage's
+ * thread.
  */
 public interface TokenSampler extends AutoCloseable {
     /**
-     * Chooses the token at {@code position}.
+     * Samples the token at {@code position}.
      *
-     * @param logits {@code vocabulary} F32; not changed
-     * @param position position of the token to be chosen
-     * @param history the session's tokens before {@code position}; the first {@code position}
-     *     entries count
+     * @param logits one F32 value per vocabulary entry; not modified
+     * @param position the position of the token to sample
+     * @param history the session's tokens; only the first {@code position} entries are read
      */
     int sample(MemorySegment logits, int position, int[] history);
 

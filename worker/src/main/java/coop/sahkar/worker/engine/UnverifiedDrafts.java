@@ -4,18 +4,18 @@ import coop.sahkar.worker.engine.StageMessage.Frame;
 import java.util.Arrays;
 
 /**
- * Guesses at the end of what a stage has of a session. The next frame says which came true. They
- * may not be the ones it speaks of: a frame that comes late, or twice, puts older ones there.
+ * The draft tokens at the end of a stage's copy of a session. The next frame lists the accepted
+ * ones, but may refer to other drafts: a late or duplicate frame can leave older ones here.
  *
- * @param first position of the first; behind everything where there is none
- * @param tokens guessed; not to be changed
+ * @param first position of the first draft token; {@code Integer.MAX_VALUE} if there are none
+ * @param tokens the draft tokens; must not be modified
  */
 @SuppressWarnings("ArrayRecordComponent") // taken from frames, never compared
 record UnverifiedDrafts(int first, int[] tokens) {
     static final UnverifiedDrafts NONE = new UnverifiedDrafts(Integer.MAX_VALUE, new int[0]);
 
-    /** Those that so many of the last tokens are, which end before {@code end}. */
-    static UnverifiedDrafts last(int count, int[] tokens, int end) {
+    /** Returns the last {@code count} tokens as drafts that end before position {@code end}. */
+    static UnverifiedDrafts ofLast(int count, int[] tokens, int end) {
         return count == 0
                 ? NONE
                 : new UnverifiedDrafts(
@@ -24,14 +24,15 @@ record UnverifiedDrafts(int first, int[] tokens) {
     }
 
     /**
-     * The first position whose guess is not what {@code next} goes on from; its own first position
-     * if all before that are.
+     * Returns the first draft position that {@code next} does not confirm, or the frame's first
+     * position if it confirms all earlier drafts.
      */
-    int wrongFrom(Frame next) {
-        int told = next.firstPosition() - next.cameTrue().length;
+    int firstMismatch(Frame next) {
+        int acceptedStart = next.firstPosition() - next.acceptedDrafts().length;
         for (int i = 0; i < tokens.length && first + i < next.firstPosition(); i++) {
             int position = first + i;
-            if (position < told || next.cameTrue()[position - told] != tokens[i]) {
+            if (position < acceptedStart
+                    || next.acceptedDrafts()[position - acceptedStart] != tokens[i]) {
                 return position;
             }
         }

@@ -1,23 +1,23 @@
 package coop.sahkar.worker.engine;
 
-/** The model's tokens, as the head needs them. Safe for use by many threads. */
+/** The model's tokenizer, as used by the head. Thread-safe. */
 public interface Vocabulary {
     int size();
 
     /**
-     * Cuts text into tokens.
+     * Tokenizes text.
      *
-     * @param addSpecial put the model's begin-of-text token in front where the model wants one
-     * @param parseSpecial read the text form of control tokens (as chat templates write them) as
-     *     those tokens
+     * @param addSpecial whether to prepend the BOS token if the model expects one
+     * @param parseSpecial whether to parse the text form of control tokens, as chat templates write
+     *     it
      */
     int[] tokenize(String text, boolean addSpecial, boolean parseSpecial);
 
-    /** The bytes a token stands for; empty for control tokens. May be part of a UTF-8 sequence. */
+    /** Returns a token's bytes, which may be a partial UTF-8 sequence; empty for control tokens. */
     byte[] piece(int token);
 
-    /** The same, but for control tokens what chat templates write for them. */
-    default byte[] written(int token) {
+    /** Like {@link #piece}, but renders control tokens in the text form that chat templates use. */
+    default byte[] pieceWithSpecial(int token) {
         return piece(token);
     }
 
@@ -26,6 +26,5 @@ public interface Vocabulary {
         return Markers.NONE;
     }
 
-    /** Whether generation ends with this token. */
-    boolean endsGeneration(int token);
+    boolean isEndOfGeneration(int token);
 }

@@ -1,10 +1,10 @@
 /**
- * The stage engine: one thread owns one loaded shard, drains a bounded mailbox, forms batches from
- * the frames of many sessions and hands results on.
+ * The stage engine: one thread owns one loaded shard, drains a bounded mailbox, batches the frames
+ * of many sessions and forwards the results.
  *
- * <p>This package and {@code head} import each other. A head's generations live in its stage's
- * sessions and move on its thread, so the engine holds them; what they are made of, tokens and
- * sampling, is the engine's. An interface between the two would have one user on either side.
+ * <p>This package and {@code head} depend on each other. A head's generations live in its stage's
+ * sessions and run on its thread, so the engine holds them, while they use the engine's token and
+ * sampling types. An interface between the two would have a single user on each side.
  */
 @NullMarked
 package coop.sahkar.worker.engine;

@@ -60,8 +60,8 @@ public record ModelFolder(List<Path> models, List<Path> sidecars, List<Path> unf
     /** Searches a folder. */
     public static ModelFolder scan(Path folder) throws IOException {
         Path root = OllamaStore.manifestsOf(folder).orElse(folder);
-        List<Path> own = list(root, 0);
-        ModelFolder shallow = classify(root, own);
+        List<Path> topLevel = list(root, 0);
+        ModelFolder shallow = classify(root, topLevel);
         if (!shallow.models().isEmpty()) {
             return shallow;
         }
@@ -98,7 +98,7 @@ public record ModelFolder(List<Path> models, List<Path> sidecars, List<Path> unf
                 entries.stream()
                         .filter(entry -> UNFINISHED.matcher(name(entry)).matches())
                         .toList();
-        // Firefox and aria2 keep a file of the final name beside the temporary one.
+        // Firefox and aria2 keep a file with the final name next to the temporary one.
         Set<Path> skipped = new HashSet<>(unfinished);
         for (Path entry : unfinished) {
             Path target = entry.resolveSibling(name(entry).replaceFirst("\\.[^.]+$", ""));
@@ -169,7 +169,8 @@ public record ModelFolder(List<Path> models, List<Path> sidecars, List<Path> unf
         if (!snapshot.matches() || !Files.isReadable(Path.of(snapshot.group(1), "refs", "main"))) {
             return false;
         }
-        String commit = start(Path.of(snapshot.group(1), "refs", "main"), COMMIT_DIGITS).strip();
+        String commit =
+                readPrefix(Path.of(snapshot.group(1), "refs", "main"), COMMIT_DIGITS).strip();
         String current = snapshot.group(1) + "snapshots/" + commit + "/" + snapshot.group(2);
         return files.stream()
                 .anyMatch(other ->
@@ -182,7 +183,7 @@ public record ModelFolder(List<Path> models, List<Path> sidecars, List<Path> unf
 
     private static boolean isGgufWithoutExtension(Path file) {
         try {
-            return !name(file).contains(".") && start(file, Integer.BYTES).equals("GGUF");
+            return !name(file).contains(".") && readPrefix(file, Integer.BYTES).equals("GGUF");
         } catch (IOException e) {
             return false;
         }
@@ -192,11 +193,12 @@ public record ModelFolder(List<Path> models, List<Path> sidecars, List<Path> unf
         try (GgufFile file = GgufFile.open(OllamaStore.weights(path))) {
             return Sidecars.isSidecar(file.metadata());
         } catch (IOException e) {
-            return false; // A damaged model stays a candidate, so that no other is taken for it.
+            return false; // A damaged model stays a candidate, so that another is not chosen in its
+                          // place.
         }
     }
 
-    private static String start(Path file, int bytes) throws IOException {
+    private static String readPrefix(Path file, int bytes) throws IOException {
         try (InputStream in = Files.newInputStream(file)) {
             return new String(in.readNBytes(bytes), StandardCharsets.ISO_8859_1);
         }

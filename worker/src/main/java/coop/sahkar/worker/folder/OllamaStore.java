@@ -67,7 +67,7 @@ public final class OllamaStore {
     }
 
     /**
-     * Returns the GGUF file that a manifest refers to, or the path itself if it is no manifest.
+     * Returns the GGUF file that a manifest refers to, or the path itself if it is not a manifest.
      *
      * @throws IOException if the blob is missing, or is only the base of a fine-tuned model
      */
@@ -122,7 +122,10 @@ public final class OllamaStore {
         }
     }
 
-    /** The blob of a manifest's layer; empty if the file is no manifest or has no such layer. */
+    /**
+     * Returns the blob of a manifest's layer; empty if the file is not a manifest or has no such
+     * layer.
+     */
     static Optional<Path> layer(Path path, String type) {
         Path file = path.toAbsolutePath().normalize();
         if (!segment(file, MANIFEST_DEPTH).equals(MANIFESTS) || !Files.isRegularFile(file)) {
@@ -146,9 +149,9 @@ public final class OllamaStore {
         }
     }
 
-    /** The name of the path's ancestor so many levels up; empty if there is none. */
-    private static String segment(Path path, int up) {
-        int index = path.getNameCount() - 1 - up;
+    /** Returns the name of the path's ancestor that many levels up; empty if there is none. */
+    private static String segment(Path path, int levelsUp) {
+        int index = path.getNameCount() - 1 - levelsUp;
         return index < 0 ? "" : path.getName(index).toString();
     }
 }

@@ -9,9 +9,9 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The architectures whose blocks can be cut apart without changing a bit of the result, and what
- * their shards must respect; and those that one worker serves whole. Each is here because a chain
- * of its shards was compared with the whole model; any other is refused by name, see {@link
+ * The model architectures that can be split by layer with bit-identical results, with the
+ * constraints on their shards, plus those that one worker serves unsplit. Each was verified by
+ * comparing a chain of its shards with the whole model; any other is rejected by name, see {@link
  * UnsupportedArchitectures}.
  */
 public enum Architecture {
@@ -21,20 +21,23 @@ public enum Architecture {
     QWEN3("qwen3", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     QWEN3MOE("qwen3moe", 1, V0_5, Output.OWN, LayerKind.LLAMA),
     PHI3("phi3", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    /** Every sixth block attends to everything, the others to a window, counted from block 0. */
+    /**
+     * Every sixth layer, counted from layer 0, uses global attention; the others use a sliding
+     * window.
+     */
     GEMMA3("gemma3", 6, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
     OLMO2("olmo2", 1, B4916, Output.OWN, LayerKind.POST_NORM),
     STABLELM("stablelm", 1, B4916, Output.OWN, LayerKind.LLAMA),
     STARCODER2("starcoder2", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
     MISTRAL3("mistral3", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    /** Every second block attends to a window. */
+    /** Every second layer uses sliding-window attention. */
     GPT_OSS("gpt-oss", 2, V0_5, Output.OWN, LayerKind.LLAMA),
-    /** Every fourth block has no positions, and attends to everything. */
+    /** Every fourth layer uses global attention without RoPE. */
     LLAMA4("llama4", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    /** Every fourth block has no positions. */
+    /** Every fourth layer has no RoPE. */
     SMOLLM3("smollm3", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     COMMAND_R("command-r", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    /** Every fourth block has no positions, and attends to everything. */
+    /** Every fourth layer uses global attention without RoPE. */
     COHERE2("cohere2", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     EXAONE4("exaone4", 1, V0_5, Output.MAY_BE_TIED, LayerKind.POST_NORM),
     SEED_OSS("seed_oss", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
@@ -42,43 +45,46 @@ public enum Architecture {
     HUNYUAN_DENSE("hunyuan-dense", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     HUNYUAN_MOE("hunyuan-moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     MINIMAX_M2("minimax-m2", 1, V0_5, Output.OWN, LayerKind.LLAMA),
-    /** Scales what comes in, which only the first shard may do. */
+    /** Scales its input, which only the first shard may do. */
     GRANITE("granite", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     GRANITEMOE("granitemoe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     GEMMA("gemma", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
-    /** Every second block attends to a window. */
+    /** Every second layer uses sliding-window attention. */
     GEMMA2("gemma2", 2, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
-    /** Every sixth block attends to everything, and has heads of another length. */
+    /** Every sixth layer uses global attention, with a different head size. */
     GEMMA4("gemma4", 6, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
-    /** Adds the embedding of the position to that of the token. */
+    /** Adds a position embedding to the token embedding. */
     GPT2("gpt2", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SUM),
     GLM4("glm4", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
     GLM4MOE("glm4moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
-    /** Sees pictures, too, which are not served: a token has the same place in all directions. */
+    /**
+     * A vision model served as text only: a token has the same position in all M-RoPE dimensions.
+     */
     QWEN3VL("qwen3vl", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
     QWEN3VLMOE("qwen3vlmoe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
     DEEPSEEK2("deepseek2", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     ERNIE4_5_MOE("ernie4_5-moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     BAILINGMOE2("bailingmoe2", 1, V0_5, Output.OWN, LayerKind.LLAMA),
-    /** Every fourth block has attention, the others keep a running state. */
+    /** Every fourth layer uses attention; the others are recurrent. */
     QWEN35("qwen35", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_INPUT),
     QWEN35MOE("qwen35moe", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_INPUT),
     QWEN3NEXT("qwen3next", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
-    /** Blocks without attention have a convolution, which keeps the last positions. */
+    /** Layers without attention use a convolution over the most recent positions. */
     LFM2("lfm2", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
     LFM2MOE("lfm2moe", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
     GRANITEHYBRID("granitehybrid", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID),
-    /** Each block is only one thing: a state, attention or feed-forward. */
+    /** Each layer is only one of: state space, attention or feed-forward. */
     NEMOTRON_H("nemotron_h", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
     NEMOTRON_H_MOE("nemotron_h_moe", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
     /**
-     * Any of {@link UnsplittableArchitectures}; models with random weights are of the strangest.
+     * Any of {@link UnsplittableArchitectures}; random-weight models use the most unusual one,
+     * gemma3n.
      */
     WHOLE("gemma3n", 1, V0_5, Output.MAY_BE_TIED, LayerKind.ANY);
 
-    static final String USUAL_EXIT = "l_out";
+    static final String DEFAULT_EXIT_TENSOR = "l_out";
 
-    /** Whether llama.cpp takes the embedding for the output matrix when there is none. */
+    /** Whether llama.cpp falls back to the token embedding if the output matrix is missing. */
     enum Output {
         MAY_BE_TIED,
         OWN
@@ -88,12 +94,12 @@ public enum Architecture {
     private final int grain;
     private final LlamaRelease oldestRelease;
     private final Output output;
-    private final LayerKind blocks;
+    private final LayerKind layerKind;
     private final Entry entry;
 
     Architecture(
-            String id, int grain, LlamaRelease oldestRelease, Output output, LayerKind blocks) {
-        this(id, grain, oldestRelease, output, blocks, Entry.BATCH);
+            String id, int grain, LlamaRelease oldestRelease, Output output, LayerKind layerKind) {
+        this(id, grain, oldestRelease, output, layerKind, Entry.BATCH);
     }
 
     Architecture(
@@ -101,70 +107,75 @@ public enum Architecture {
             int grain,
             LlamaRelease oldestRelease,
             Output output,
-            LayerKind blocks,
+            LayerKind layerKind,
             Entry entry) {
         this.id = id;
         this.grain = grain;
         this.oldestRelease = oldestRelease;
         this.output = output;
-        this.blocks = blocks;
+        this.layerKind = layerKind;
         this.entry = entry;
     }
 
-    /** Its name in {@code general.architecture}. */
+    /** Returns the value of {@code general.architecture}. */
     public String id() {
         return id;
     }
 
     /**
-     * Spans begin at multiples of so many blocks and have at least so many. (A gemma3 shard without
-     * a block that attends to everything would leave b4916 an attention mask that nothing uses and
-     * nothing allocates, and it crashes.)
+     * Returns the split granularity: spans start at a multiple of this many layers and have at
+     * least this many. (A gemma3 shard without a global attention layer leaves an unused,
+     * unallocated attention mask that crashes b4916.)
      */
     public int grain() {
         return grain;
     }
 
-    /** Whether its models may be served in parts, and not only whole by one worker. */
-    public boolean mayBeCut() {
+    /** True if its models can be split across workers. */
+    public boolean isSplittable() {
         return this != WHOLE;
     }
 
-    /** The first llama.cpp known here that loads it. */
+    /** Returns the oldest supported llama.cpp release that loads it. */
     public LlamaRelease oldestRelease() {
         return oldestRelease;
     }
 
-    /** Whether every file of it, and so every shard, must have an {@code output.weight}. */
+    /** True if every file, and so every shard, must contain {@code output.weight}. */
     boolean outputRequired() {
         return output == Output.OWN;
     }
 
-    /** The tensor that hidden states overwrite; empty if llama.cpp takes them in a batch. */
+    /**
+     * Returns the graph tensor that incoming hidden states overwrite; empty if llama.cpp takes them
+     * as batch embeddings.
+     */
     String entryTensor() {
         return entry.tensor;
     }
 
-    /** What llama.cpp calls the output of a block, without its number. */
+    /** Returns llama.cpp's name for a layer's output tensor, without the layer number. */
     String exitTensor() {
-        return blocks == LayerKind.SINGLE ? "nemotron_h_block_out" : USUAL_EXIT;
+        return layerKind == LayerKind.SINGLE ? "nemotron_h_block_out" : DEFAULT_EXIT_TENSOR;
     }
 
-    /** What every block must have: one tensor of each of these lists. */
+    /** Returns the tensors that every layer needs: one from each list. */
     List<List<String>> blockTensors() {
-        return blocks.tensors();
+        return layerKind.tensors();
     }
 
-    /** The supported architecture of that name. */
+    /** Returns the supported architecture with that name. */
     public static Optional<Architecture> ofId(String id) {
         return UnsplittableArchitectures.contains(id)
                 ? Optional.of(WHOLE)
-                : Arrays.stream(values()).filter(one -> one.id.equals(id)).findFirst();
+                : Arrays.stream(values())
+                        .filter(architecture -> architecture.id.equals(id))
+                        .findFirst();
     }
 
     /**
-     * Where hidden states go in. llama.cpp does nothing to those that come in a batch, or else what
-     * the first block reads is overwritten, by the name that it has in the graph.
+     * Where hidden states enter the graph: as batch embeddings if llama.cpp passes those through
+     * unchanged, otherwise by overwriting the named tensor that the first layer reads.
      */
     private enum Entry {
         BATCH(""),
@@ -181,15 +192,15 @@ public enum Architecture {
         }
     }
 
-    /** What the blocks of an architecture are made of. */
+    /** The structure of an architecture's layers. */
     private enum LayerKind {
         LLAMA,
         POST_NORM,
-        /** Some have attention, others keep a running state. */
+        /** Some layers use attention, others are recurrent. */
         HYBRID,
-        /** The same, with the feed-forward parts in blocks of their own. */
+        /** Like {@link #HYBRID}, with feed-forward parts in separate layers. */
         SINGLE,
-        /** Nobody looks into them. */
+        /** The layers' tensors are not checked. */
         ANY;
 
         List<List<String>> tensors() {

@@ -3,49 +3,48 @@ package coop.sahkar.worker.gguf;
 import java.util.Map;
 
 /**
- * Gemma 2 27B and Gemma 3 27B scale attention by the width for each head, their smaller siblings by
- * the length of a key. llama.cpp tells them apart by the number of blocks, and a shard has another.
+ * Corrects the attention scale in shards of Gemma 2 27B and Gemma 3 27B. These scale attention by
+ * the embedding width per head, whereas smaller Gemmas use the key length. llama.cpp tells them
+ * apart by the layer count, which differs in a shard.
  *
- * <p>But it multiplies queries and keys by a factor from the metadata when it turns them by their
- * positions. A shard makes up for the difference with that, and computes the same but for rounding.
+ * <p>However, RoPE multiplies queries and keys by a factor from the metadata. A shard uses that
+ * factor to compensate, and computes the same result up to rounding.
  */
 final class GemmaScale {
-    /** The key of that factor. */
-    static final String FACTOR = "rope.scaling.attn_factor";
+    /** The metadata key of the RoPE attention factor. */
+    static final String FACTOR_KEY = "rope.scaling.attn_factor";
 
     private static final Map<String, Integer> BLOCKS_OF_27B =
             Map.of(Architecture.GEMMA2.id(), 46, Architecture.GEMMA3.id(), 62);
 
     private GemmaScale() {}
 
-    /** Whether a model is one of the two. */
-    static boolean isLarge(String architecture, int blocks) {
+    static boolean is27B(String architecture, int blocks) {
         return BLOCKS_OF_27B.getOrDefault(architecture, 0) == blocks;
     }
 
-    /** Whether the factor is free for this, and reaches all of each query and key. */
-    static boolean mayBeMadeUp(Metadata metadata, String prefix) {
+    /** True if the factor is unused and RoPE covers the whole of each query and key. */
+    static boolean canCompensate(Metadata metadata, String prefix) {
         long key = keyLength(metadata, prefix);
         return key > 0
-                && widthForEachHead(metadata, prefix) > 0
-                && metadata.whole(prefix + "rope.dimension_count").orElse(key) == key
-                && metadata.type(prefix + FACTOR).isEmpty();
+                && widthPerHead(metadata, prefix) > 0
+                && metadata.integer(prefix + "rope.dimension_count").orElse(key) == key
+                && metadata.type(prefix + FACTOR_KEY).isEmpty();
     }
 
-    /** The root of what scores lack, since both query and key get it. */
+    /** Returns the square root of the score correction, since it applies to both query and key. */
     static float factor(Metadata metadata, String prefix) {
-        double lacking =
-                Math.sqrt(
-                        (double) keyLength(metadata, prefix) / widthForEachHead(metadata, prefix));
-        return (float) Math.sqrt(lacking);
+        double correction =
+                Math.sqrt((double) keyLength(metadata, prefix) / widthPerHead(metadata, prefix));
+        return (float) Math.sqrt(correction);
     }
 
     private static long keyLength(Metadata metadata, String prefix) {
-        return metadata.whole(prefix + "attention.key_length").orElse(0);
+        return metadata.integer(prefix + "attention.key_length").orElse(0);
     }
 
-    private static long widthForEachHead(Metadata metadata, String prefix) {
-        long heads = metadata.whole(prefix + "attention.head_count").orElse(0);
-        return heads > 0 ? metadata.whole(prefix + "embedding_length").orElse(0) / heads : 0;
+    private static long widthPerHead(Metadata metadata, String prefix) {
+        long heads = metadata.integer(prefix + "attention.head_count").orElse(0);
+        return heads > 0 ? metadata.integer(prefix + "embedding_length").orElse(0) / heads : 0;
     }
 }

@@ -8,8 +8,8 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 
 /**
- * Reads little-endian fields one after the other and says, in a sentence, where a file ends too
- * early. Nothing is allocated before the bytes it would hold are known to be there.
+ * Reads little-endian fields in sequence and reports where a truncated file ends. Nothing is
+ * allocated until the bytes for it are known to exist.
  */
 final class GgufCursor {
     private static final ValueLayout.OfShort U16 =
@@ -19,15 +19,17 @@ final class GgufCursor {
     private static final ValueLayout.OfLong U64 =
             ValueLayout.JAVA_LONG_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN);
 
-    /** Characters of a message that quotes a file. */
-    private static final int MAX_SHOWN = 300;
+    /** Maximum length of a message that quotes file contents. */
+    private static final int MAX_QUOTED_LENGTH = 300;
 
     private final MemorySegment data;
     private final String file;
     private long position;
 
     /**
-     * @param file what the bytes are, as error messages should call it
+     * Creates a cursor at offset 0.
+     *
+     * @param file the name of the data in error messages
      */
     GgufCursor(MemorySegment data, String file) {
         this.data = data;
@@ -50,103 +52,114 @@ final class GgufCursor {
         return data.asSlice(from, bytes);
     }
 
-    /** For a file that is damaged. */
-    GgufException refuse(String problem) {
-        return refuse(problem, false);
+    /** Creates the exception for a corrupt file. */
+    GgufException corrupt(String problem) {
+        return corrupt(problem, false);
     }
 
-    private GgufException refuse(String problem, boolean endsEarly) {
+    private GgufException corrupt(String problem, boolean truncated) {
         return new GgufException(
                 "%s is not a usable GGUF file: %s (at byte %d)%s"
-                        .formatted(file, shown(problem), position, GgufException.TAKE_ANOTHER),
-                endsEarly);
+                        .formatted(file, sanitize(problem), position, GgufException.REMEDY),
+                truncated);
     }
 
-    /** For one that is well and of another kind; the sentence says what to take instead. */
-    GgufException refuseKind(String problem) {
+    /**
+     * Creates the exception for an intact file of an unsupported kind; {@code problem} names the
+     * remedy.
+     */
+    GgufException unsupported(String problem) {
         return new GgufException("%s is not a usable GGUF file: %s".formatted(file, problem));
     }
 
-    /** Text that may quote a hostile file, fit to be shown. */
-    static String shown(String text) {
-        String start = text.length() <= MAX_SHOWN ? text : text.substring(0, MAX_SHOWN) + "…";
+    /** Truncates text that may come from a hostile file and masks its control characters. */
+    static String sanitize(String text) {
+        String start =
+                text.length() <= MAX_QUOTED_LENGTH
+                        ? text
+                        : text.substring(0, MAX_QUOTED_LENGTH) + "…";
         return start.replaceAll("\\p{Cntrl}", "?");
     }
 
-    void need(long bytes, String what) throws GgufException {
+    void require(long bytes, String description) throws GgufException {
         if (bytes < 0 || bytes > remaining()) {
-            throw refuse(
+            throw corrupt(
                     "it ends inside %s, which needs %s more bytes; %d are left"
-                            .formatted(what, Long.toUnsignedString(bytes), remaining()),
+                            .formatted(description, Long.toUnsignedString(bytes), remaining()),
                     true);
         }
     }
 
-    void skip(long bytes, String what) throws GgufException {
-        need(bytes, what);
+    void skip(long bytes, String description) throws GgufException {
+        require(bytes, description);
         position += bytes;
     }
 
-    int u8(String what) throws GgufException {
-        need(1, what);
+    int u8(String description) throws GgufException {
+        require(1, description);
         return Byte.toUnsignedInt(data.get(ValueLayout.JAVA_BYTE, position++));
     }
 
-    int u16(String what) throws GgufException {
-        need(2, what);
+    int u16(String description) throws GgufException {
+        require(2, description);
         int value = Short.toUnsignedInt(data.get(U16, position));
         position += 2;
         return value;
     }
 
-    int u32(String what) throws GgufException {
-        need(4, what);
+    int u32(String description) throws GgufException {
+        require(4, description);
         int value = data.get(U32, position);
         position += 4;
         return value;
     }
 
-    long u64(String what) throws GgufException {
-        need(8, what);
+    long u64(String description) throws GgufException {
+        require(8, description);
         long value = data.get(U64, position);
         position += 8;
         return value;
     }
 
-    /** A count of things that take at least {@code bytesEach} bytes, all of them still to come. */
-    long count(long bytesEach, String what) throws GgufException {
-        long count = u64("the number of " + what);
+    /**
+     * Reads an item count and checks that the remaining data can hold {@code bytesEach} bytes per
+     * item.
+     */
+    long count(long bytesEach, String description) throws GgufException {
+        long count = u64("the number of " + description);
         if (count < 0 || count > remaining() / bytesEach) {
-            throw refuse(
+            throw corrupt(
                     "it claims %s %s, more than its %d remaining bytes can hold"
-                            .formatted(Long.toUnsignedString(count), what, remaining()),
+                            .formatted(Long.toUnsignedString(count), description, remaining()),
                     true);
         }
         return count;
     }
 
-    /** A string of at most {@code maxBytes} bytes. */
-    String text(long maxBytes, String what) throws GgufException {
-        long bytes = textLength(maxBytes, what);
-        String text = decode(bytes, what);
+    /** Reads a string of at most {@code maxBytes} bytes. */
+    String text(long maxBytes, String description) throws GgufException {
+        long bytes = textLength(maxBytes, description);
+        String text = decode(bytes, description);
         position += bytes;
         return text;
     }
 
-    /** Checks a string and moves past it without keeping it. */
-    void skipText(long maxBytes, String what) throws GgufException {
-        long bytes = textLength(maxBytes, what);
+    /** Validates and skips a string. */
+    void skipText(long maxBytes, String description) throws GgufException {
+        long bytes = textLength(maxBytes, description);
         if (!isAscii(bytes)) {
-            decode(bytes, what);
+            decode(bytes, description);
         }
         position += bytes;
     }
 
-    private long textLength(long maxBytes, String what) throws GgufException {
-        long bytes = u64("the length of " + what);
-        need(bytes, what);
+    private long textLength(long maxBytes, String description) throws GgufException {
+        long bytes = u64("the length of " + description);
+        require(bytes, description);
         if (bytes > maxBytes) {
-            throw refuse("%s has %d bytes; at most %d are taken".formatted(what, bytes, maxBytes));
+            throw corrupt(
+                    "%s has %d bytes; at most %d are taken"
+                            .formatted(description, bytes, maxBytes));
         }
         return bytes;
     }
@@ -160,12 +173,12 @@ final class GgufCursor {
         return true;
     }
 
-    private String decode(long bytes, String what) throws GgufException {
+    private String decode(long bytes, String description) throws GgufException {
         ByteBuffer slice = data.asSlice(position, bytes).asByteBuffer();
         try {
             return StandardCharsets.UTF_8.newDecoder().decode(slice).toString();
         } catch (CharacterCodingException e) {
-            throw refuse(what + " is not valid UTF-8");
+            throw corrupt(description + " is not valid UTF-8");
         }
     }
 }

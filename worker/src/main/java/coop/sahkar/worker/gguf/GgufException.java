@@ -3,31 +3,34 @@ package coop.sahkar.worker.gguf;
 import java.io.IOException;
 import java.io.Serial;
 
-/** A GGUF file or a manifest that cannot be used. The message names the file, what and where. */
+/**
+ * Thrown for an unusable GGUF file or manifest. The message names the file, the problem and its
+ * location.
+ */
 public final class GgufException extends IOException {
     @Serial private static final long serialVersionUID = 1L;
 
-    /** Ends the sentence about a file that is damaged or was made wrongly. */
-    static final String TAKE_ANOTHER = "; fetch it again, or take another file of that model";
+    /** Appended to messages about a corrupt or malformed file. */
+    static final String REMEDY = "; fetch it again, or take another file of that model";
 
-    private final boolean endsEarly;
+    private final boolean truncated;
 
     public GgufException(String message) {
         this(message, false);
     }
 
-    GgufException(String message, boolean endsEarly) {
+    GgufException(String message, boolean truncated) {
         super(message);
-        this.endsEarly = endsEarly;
+        this.truncated = truncated;
     }
 
     public GgufException(String message, Throwable cause) {
         super(message, cause);
-        this.endsEarly = false;
+        this.truncated = false;
     }
 
-    /** Whether all was well up to the last byte, and more were needed. */
-    boolean endsEarly() {
-        return endsEarly;
+    /** True if the data was valid up to its last byte, but more was needed. */
+    boolean isTruncated() {
+        return truncated;
     }
 }

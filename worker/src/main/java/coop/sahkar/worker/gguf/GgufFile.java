@@ -16,9 +16,9 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * A GGUF file (version 2 or 3, little-endian), or all files of a model that comes in several,
- * mapped into memory until closed. Its tensors' data never reaches the Java heap. Safe for use by
- * many threads; closing while another thread reads throws in one of the two.
+ * A GGUF file (version 2 or 3, little-endian), or all files of a split model, memory-mapped until
+ * closed. Tensor data never reaches the Java heap. Thread-safe; closing during a read throws in one
+ * of the two threads.
  */
 public final class GgufFile implements AutoCloseable {
     private final Path path;
@@ -27,7 +27,6 @@ public final class GgufFile implements AutoCloseable {
     private final GgufModel model;
     private final Map<String, GgufTensor> byName = new LinkedHashMap<>();
 
-    /** One file. */
     private record MappedPart(Path path, MemorySegment data, GgufHeader header) {
         static MappedPart of(Path path, Arena arena) throws IOException {
             try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
@@ -51,19 +50,20 @@ public final class GgufFile implements AutoCloseable {
     }
 
     /**
-     * Maps and checks a file.
+     * Maps and validates a file.
      *
-     * @param path of the file, or of any part of a model in several; the others stand beside it
-     * @throws GgufException if it is not a GGUF that can be used; the sentence says why
+     * @param path the file, or any part of a split model whose other parts are in the same folder
+     * @throws GgufException if it is not a usable GGUF file
      * @throws IOException if it cannot be read
      */
     @SuppressWarnings("MustBeClosedChecker") // the arena is closed with the file, or below
     public static GgufFile open(Path path) throws IOException {
         Arena arena = Arena.ofShared();
         try {
-            MappedPart given = MappedPart.of(path, arena);
-            long count = GgufModel.parts(given.header());
-            List<MappedPart> parts = count > 1 ? withSiblings(given, count, arena) : List.of(given);
+            MappedPart opened = MappedPart.of(path, arena);
+            long count = GgufModel.partCount(opened.header());
+            List<MappedPart> parts =
+                    count > 1 ? withSiblings(opened, count, arena) : List.of(opened);
             GgufModel model =
                     GgufModel.join(path.toString(), parts.stream().map(MappedPart::part).toList());
             return new GgufFile(path, arena, parts, model);
@@ -73,9 +73,9 @@ public final class GgufFile implements AutoCloseable {
         }
     }
 
-    private static List<MappedPart> withSiblings(MappedPart given, long count, Arena arena)
+    private static List<MappedPart> withSiblings(MappedPart opened, long count, Arena arena)
             throws IOException {
-        Path path = given.path();
+        Path path = opened.path();
         PartName name =
                 PartName.of(GgufFileName.original(String.valueOf(path.getFileName())))
                         .filter(found -> found.count() == count)
@@ -97,7 +97,7 @@ public final class GgufFile implements AutoCloseable {
         }
         List<MappedPart> parts = new ArrayList<>();
         for (Path part : paths) {
-            parts.add(part.equals(path) ? given : MappedPart.of(part, arena));
+            parts.add(part.equals(path) ? opened : MappedPart.of(part, arena));
         }
         return parts;
     }
@@ -115,27 +115,27 @@ public final class GgufFile implements AutoCloseable {
         }
     }
 
-    /** As it was opened. */
+    /** Returns the path that was passed to {@link #open}. */
     public Path path() {
         return path;
     }
 
-    /** The files, in their order; mostly one. */
+    /** Returns the model's files in order; usually just one. */
     public List<Path> parts() {
         return parts.stream().map(MappedPart::path).toList();
     }
 
-    /** All but the tensors' data. */
+    /** Returns everything except the tensor data. */
     public GgufModel model() {
         return model;
     }
 
-    /** 2 or 3. */
+    /** Returns the GGUF version, 2 or 3. */
     public int version() {
         return model.version();
     }
 
-    /** What every tensor's offset is a multiple of, in bytes; a power of two. */
+    /** Returns the alignment of tensor offsets in bytes, a power of two. */
     public int alignment() {
         return parts.getFirst().header().alignment();
     }
@@ -144,7 +144,7 @@ public final class GgufFile implements AutoCloseable {
         return model.metadata();
     }
 
-    /** Where the key-value pairs begin, counted from the beginning of the file. */
+    /** Returns the file offset of the key-value section. */
     public long metadataOffset() {
         return model.metadataOffset();
     }
@@ -158,7 +158,7 @@ public final class GgufFile implements AutoCloseable {
         return Optional.ofNullable(byName.get(name));
     }
 
-    /** The data of one of this file's tensors, read-only, in the file's byte order. */
+    /** Returns a read-only view of a tensor's data, in the file's byte order. */
     public MemorySegment data(GgufTensor tensor) {
         long offset = tensor.offset();
         for (MappedPart part : parts) {
@@ -176,7 +176,7 @@ public final class GgufFile implements AutoCloseable {
         return TensorDigests.of(this, threads, progress);
     }
 
-    /** How long the file is, or all of them together. */
+    /** Returns the total size of all parts. */
     public long fileBytes() {
         return model.fileBytes();
     }

@@ -3,13 +3,13 @@ package coop.sahkar.worker.gguf;
 import java.util.List;
 
 /**
- * Everything of a GGUF file but its tensors' data.
+ * Everything in a GGUF file except the tensor data.
  *
  * @param version 2 or 3
- * @param alignment what offsets are multiples of, in bytes; a power of two
+ * @param alignment alignment of tensor offsets in bytes, a power of two
  * @param metadata the key-value pairs
- * @param metadataOffset where they begin, from the beginning of the file
- * @param tensors in the file's order, with absolute offsets
+ * @param metadataOffset file offset of the key-value pairs
+ * @param tensors in file order, with absolute offsets
  */
 record GgufHeader(
         int version,

@@ -9,8 +9,8 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * A GGUF v3 file that is yet to be written: its header, byte for byte, and where each tensor goes.
- * The same metadata and tensors give the same bytes.
+ * The layout of a GGUF v3 file to be written: its exact header bytes and each tensor's offset.
+ * Deterministic: the same metadata and tensors give the same bytes.
  */
 public final class GgufLayout {
     private static final int VERSION = 3;
@@ -22,7 +22,7 @@ public final class GgufLayout {
     /**
      * A tensor to be written.
      *
-     * @param shape elements in each dimension, the fastest first; must fit {@code type}
+     * @param shape elements per dimension, fastest-varying first; must fit {@code type}
      */
     public record TensorSpec(String name, TensorType type, List<Long> shape) {
         public TensorSpec {
@@ -41,18 +41,20 @@ public final class GgufLayout {
      *
      * @throws ArithmeticException if a shape does not fit its type
      */
-    public static GgufLayout of(Metadata metadata, List<TensorSpec> slots) {
+    public static GgufLayout of(Metadata metadata, List<TensorSpec> specs) {
         int alignment =
-                (int) metadata.whole(GgufReader.ALIGNMENT_KEY).orElse(GgufReader.DEFAULT_ALIGNMENT);
+                (int)
+                        metadata.integer(GgufReader.ALIGNMENT_KEY)
+                                .orElse(GgufReader.DEFAULT_ALIGNMENT);
         List<GgufTensor> relative = new ArrayList<>();
         long end = 0;
-        for (TensorSpec slot : slots) {
-            long bytes = slot.type().bytes(slot.shape());
-            relative.add(new GgufTensor(slot.name(), slot.type(), slot.shape(), end, bytes));
+        for (TensorSpec spec : specs) {
+            long bytes = spec.type().bytes(spec.shape());
+            relative.add(new GgufTensor(spec.name(), spec.type(), spec.shape(), end, bytes));
             end = Math.addExact(end, GgufReader.align(bytes, alignment));
         }
         List<ByteBuffer> header = header(metadata, relative, alignment);
-        long begin = header.stream().mapToLong(ByteBuffer::remaining).sum();
+        long dataStart = header.stream().mapToLong(ByteBuffer::remaining).sum();
         List<GgufTensor> placed = new ArrayList<>();
         for (GgufTensor tensor : relative) {
             placed.add(
@@ -60,13 +62,13 @@ public final class GgufLayout {
                             tensor.name(),
                             tensor.type(),
                             tensor.shape(),
-                            begin + tensor.offset(),
+                            dataStart + tensor.offset(),
                             tensor.bytes()));
         }
-        return new GgufLayout(header, placed, begin + end);
+        return new GgufLayout(header, placed, dataStart + end);
     }
 
-    /** The bytes before the first tensor, in parts that follow each other; read-only. */
+    /** Returns the bytes before the first tensor, as consecutive read-only buffers. */
     public List<ByteBuffer> header() {
         return header.stream().map(ByteBuffer::asReadOnlyBuffer).toList();
     }
@@ -76,7 +78,7 @@ public final class GgufLayout {
         return tensors;
     }
 
-    /** How long the whole file will be. */
+    /** Returns the size of the finished file. */
     public long fileBytes() {
         return fileBytes;
     }
@@ -98,12 +100,12 @@ public final class GgufLayout {
             write(bytes, tensor.type().id(), Integer.BYTES);
             write(bytes, tensor.offset(), Long.BYTES);
         }
-        long before = (long) start.size() + metadata.encodedBytes();
-        long end = GgufReader.align(before + bytes.size(), alignment);
+        long prefixBytes = (long) start.size() + metadata.encodedBytes();
+        long end = GgufReader.align(prefixBytes + bytes.size(), alignment);
         return List.of(
                 ByteBuffer.wrap(start.toByteArray()),
                 metadata.encodedShared(),
-                ByteBuffer.wrap(Arrays.copyOf(bytes.toByteArray(), (int) (end - before))));
+                ByteBuffer.wrap(Arrays.copyOf(bytes.toByteArray(), (int) (end - prefixBytes))));
     }
 
     private static void write(ByteArrayOutputStream bytes, long value, int count) {

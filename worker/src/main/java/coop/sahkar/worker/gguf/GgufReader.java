@@ -11,8 +11,8 @@ import java.util.OptionalLong;
 import java.util.Set;
 
 /**
- * Reads a GGUF's header. Every count, length, offset and shape is checked against the bytes that
- * are really there before anything is allocated for it.
+ * Parses a GGUF header. Every count, length, offset and shape is checked against the actual file
+ * size before anything is allocated for it.
  */
 final class GgufReader {
     /** "GGUF" as a little-endian number. */
@@ -25,8 +25,8 @@ final class GgufReader {
 
     static final String ALIGNMENT_KEY = "general.alignment";
 
-    private static final int LEAST_PAIR_BYTES = 13;
-    private static final int LEAST_TENSOR_BYTES = 32;
+    private static final int MIN_PAIR_BYTES = 13;
+    private static final int MIN_TENSOR_BYTES = 32;
 
     private final GgufCursor cursor;
     private final long fileBytes;
@@ -37,19 +37,21 @@ final class GgufReader {
     }
 
     /**
-     * @param file what error messages should call it
+     * Parses the header of a fully mapped file.
+     *
+     * @param file the name of the file in error messages
      */
     static GgufHeader read(MemorySegment mapped, String file) throws GgufException {
         return read(mapped, mapped.byteSize(), file);
     }
 
     /**
-     * Reads the header of a file of which only the beginning is here.
+     * Parses the header from a prefix of the file.
      *
-     * @param start its first bytes
-     * @param fileBytes how long all of it is
-     * @throws GgufException if it {@linkplain GgufException#endsEarly() takes more} of the file, or
-     *     is wrong
+     * @param start the file's first bytes
+     * @param fileBytes the size of the whole file
+     * @throws GgufException if the prefix is {@linkplain GgufException#truncated() too short} or
+     *     the header is invalid
      */
     static GgufHeader read(MemorySegment start, long fileBytes, String file) throws GgufException {
         return new GgufReader(new GgufCursor(start, file), fileBytes).header();
@@ -57,10 +59,10 @@ final class GgufReader {
 
     private GgufHeader header() throws GgufException {
         int version = version();
-        long tensorCount = cursor.count(LEAST_TENSOR_BYTES, "tensors");
-        long pairCount = cursor.count(LEAST_PAIR_BYTES, "metadata keys");
+        long tensorCount = cursor.count(MIN_TENSOR_BYTES, "tensors");
+        long pairCount = cursor.count(MIN_PAIR_BYTES, "metadata keys");
         if (tensorCount > Limits.MAX_TENSORS) {
-            throw cursor.refuse(
+            throw cursor.corrupt(
                     "it claims %d tensors; at most %d are taken"
                             .formatted(tensorCount, Limits.MAX_TENSORS));
         }
@@ -74,23 +76,23 @@ final class GgufReader {
                 alignment,
                 metadata,
                 metadataOffset,
-                placed(tensors, dataStart, alignment));
+                resolveOffsets(tensors, dataStart, alignment));
     }
 
     private int version() throws GgufException {
-        long length = Math.min(cursor.remaining(), NonGgufFile.BYTES);
+        long length = Math.min(cursor.remaining(), NonGgufFile.PREFIX_BYTES);
         byte[] start = cursor.slice(0, length).toArray(ValueLayout.JAVA_BYTE);
         if (length < Integer.BYTES || cursor.u32("the magic number") != MAGIC) {
-            throw cursor.refuseKind(NonGgufFile.said(start));
+            throw cursor.unsupported(NonGgufFile.diagnose(start));
         }
         int version = cursor.u32("the version");
         if (version != 0 && (version & 0xFFFF) == 0) {
-            throw cursor.refuseKind(
+            throw cursor.unsupported(
                     "it is big-endian, and only little-endian files are read; convert it with"
                             + " gguf_convert_endian.py of llama.cpp");
         }
         if (version != 2 && version != 3) {
-            throw cursor.refuse(
+            throw cursor.corrupt(
                     "it is of version %s, and versions 2 and 3 are read"
                             .formatted(Integer.toUnsignedString(version)));
         }
@@ -101,25 +103,27 @@ final class GgufReader {
         if (metadata.type(ALIGNMENT_KEY).isEmpty()) {
             return DEFAULT_ALIGNMENT;
         }
-        OptionalLong alignment = metadata.whole(ALIGNMENT_KEY);
+        OptionalLong alignment = metadata.integer(ALIGNMENT_KEY);
         if (alignment.isEmpty()
                 || alignment.getAsLong() < 1
                 || alignment.getAsLong() > MAX_ALIGNMENT
                 || Long.bitCount(alignment.getAsLong()) != 1) {
-            throw cursor.refuse(
+            throw cursor.corrupt(
                     "%s must be a power of two up to %d".formatted(ALIGNMENT_KEY, MAX_ALIGNMENT));
         }
         return (int) alignment.getAsLong();
     }
 
-    /** The tensors with offsets as in the file: relative to the start of the data. */
+    /**
+     * Reads the tensor descriptions, with offsets relative to the start of the data as in the file.
+     */
     private List<GgufTensor> tensors(int count) throws GgufException {
         List<GgufTensor> tensors = new ArrayList<>();
         Set<String> names = new HashSet<>();
         for (int i = 0; i < count; i++) {
             GgufTensor tensor = tensor();
             if (!names.add(tensor.name())) {
-                throw cursor.refuse("the tensor " + tensor.name() + " stands in it twice");
+                throw cursor.corrupt("the tensor " + tensor.name() + " stands in it twice");
             }
             tensors.add(tensor);
         }
@@ -128,59 +132,61 @@ final class GgufReader {
 
     private GgufTensor tensor() throws GgufException {
         String name = cursor.text(GgufTensor.MAX_NAME_BYTES, "a tensor's name");
-        String what = "the tensor " + name;
-        int dimensions = cursor.u32("the dimensions of " + what);
+        String description = "the tensor " + name;
+        int dimensions = cursor.u32("the dimensions of " + description);
         if (dimensions < 1 || dimensions > GgufTensor.MAX_DIMENSIONS) {
-            throw cursor.refuse(
+            throw cursor.corrupt(
                     "%s has %s dimensions; 1 to %d are possible"
                             .formatted(
-                                    what,
+                                    description,
                                     Integer.toUnsignedString(dimensions),
                                     GgufTensor.MAX_DIMENSIONS));
         }
         List<Long> shape = new ArrayList<>();
         for (int i = 0; i < dimensions; i++) {
-            shape.add(cursor.u64("the shape of " + what));
+            shape.add(cursor.u64("the shape of " + description));
         }
-        int id = cursor.u32("the type of " + what);
+        int id = cursor.u32("the type of " + description);
         TensorType type =
                 TensorType.ofId(id)
                         .orElseThrow(() ->
-                                cursor.refuse(
+                                cursor.corrupt(
                                         "%s has the type %s, which is not known"
-                                                .formatted(what, Integer.toUnsignedString(id))));
-        long offset = cursor.u64("the offset of " + what);
-        return new GgufTensor(name, type, shape, offset, bytes(what, type, shape));
+                                                .formatted(
+                                                        description,
+                                                        Integer.toUnsignedString(id))));
+        long offset = cursor.u64("the offset of " + description);
+        return new GgufTensor(name, type, shape, offset, bytes(description, type, shape));
     }
 
-    private long bytes(String what, TensorType type, List<Long> shape) throws GgufException {
+    private long bytes(String description, TensorType type, List<Long> shape) throws GgufException {
         try {
             return type.bytes(shape);
         } catch (ArithmeticException e) {
-            throw cursor.refuse(
+            throw cursor.corrupt(
                     "%s has the impossible shape %s for %s: %s"
-                            .formatted(what, shape, type, e.getMessage()));
+                            .formatted(description, shape, type, e.getMessage()));
         }
     }
 
-    private List<GgufTensor> placed(List<GgufTensor> tensors, long dataStart, int alignment)
+    private List<GgufTensor> resolveOffsets(List<GgufTensor> tensors, long dataStart, int alignment)
             throws GgufException {
-        long room = fileBytes - dataStart;
-        List<GgufTensor> placed = new ArrayList<>(tensors.size());
+        long dataBytes = fileBytes - dataStart;
+        List<GgufTensor> resolved = new ArrayList<>(tensors.size());
         for (GgufTensor tensor : tensors) {
             long offset = tensor.offset();
             if (offset < 0 || offset % alignment != 0) {
-                throw cursor.refuse(
+                throw cursor.corrupt(
                         "the tensor %s lies at offset %s, which is no multiple of %d"
                                 .formatted(
                                         tensor.name(), Long.toUnsignedString(offset), alignment));
             }
-            if (offset > room || tensor.bytes() > room - offset) {
-                throw cursor.refuse(
+            if (offset > dataBytes || tensor.bytes() > dataBytes - offset) {
+                throw cursor.corrupt(
                         "the tensor %s (%d bytes at offset %d) goes past the end of the file"
                                 .formatted(tensor.name(), tensor.bytes(), offset));
             }
-            placed.add(
+            resolved.add(
                     new GgufTensor(
                             tensor.name(),
                             tensor.type(),
@@ -188,18 +194,18 @@ final class GgufReader {
                             dataStart + offset,
                             tensor.bytes()));
         }
-        refuseOverlap(placed);
-        return placed;
+        requireNoOverlap(resolved);
+        return resolved;
     }
 
-    private void refuseOverlap(List<GgufTensor> tensors) throws GgufException {
+    private void requireNoOverlap(List<GgufTensor> tensors) throws GgufException {
         List<GgufTensor> sorted = new ArrayList<>(tensors);
         sorted.sort(Comparator.comparingLong(GgufTensor::offset));
         for (int i = 1; i < sorted.size(); i++) {
             GgufTensor before = sorted.get(i - 1);
             GgufTensor after = sorted.get(i);
             if (before.offset() + before.bytes() > after.offset()) {
-                throw cursor.refuse(
+                throw cursor.corrupt(
                         "the tensors %s and %s overlap".formatted(before.name(), after.name()));
             }
         }

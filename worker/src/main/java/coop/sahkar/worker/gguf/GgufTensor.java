@@ -6,24 +6,24 @@ import java.util.List;
  * A tensor in a GGUF file.
  *
  * @param name unique in the file, at most {@link #MAX_NAME_BYTES} bytes
- * @param type how the elements are stored
- * @param shape elements in each of up to four dimensions, the fastest first
- * @param offset where the data begins, counted from the beginning of the file
- * @param bytes how long the data is
+ * @param type the element type
+ * @param shape elements in each of up to four dimensions, fastest-varying first
+ * @param offset offset of the data from the start of the file
+ * @param bytes size of the data
  */
 public record GgufTensor(String name, TensorType type, List<Long> shape, long offset, long bytes) {
-    /** The longest name ggml takes. */
+    /** ggml's limit on name length. */
     public static final int MAX_NAME_BYTES = 63;
 
-    /** The most dimensions ggml has. */
+    /** ggml's limit on dimensions. */
     public static final int MAX_DIMENSIONS = 4;
 
     public GgufTensor {
         shape = List.copyOf(shape);
     }
 
-    /** The same, so many bytes further behind. */
-    GgufTensor movedBy(long distance) {
+    /** Returns a copy whose offset is {@code distance} bytes larger. */
+    GgufTensor shiftedBy(long distance) {
         return new GgufTensor(name, type, shape, Math.addExact(offset, distance), bytes);
     }
 }

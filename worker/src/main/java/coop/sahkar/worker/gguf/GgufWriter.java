@@ -12,7 +12,7 @@ import java.util.List;
 
 /**
  * Writes a GGUF file from its layout: the header, then each tensor's data in order, through one
- * buffer outside the heap. The file stands under its own name only once it is whole.
+ * off-heap buffer. The file gets its final name only when it is complete.
  */
 public final class GgufWriter {
     private static final int BUFFER_BYTES = 1 << 20;
@@ -21,21 +21,21 @@ public final class GgufWriter {
     private final GgufLayout layout;
     private final ProgressListener progress;
     private final ByteBuffer buffer = ByteBuffer.allocateDirect(BUFFER_BYTES);
-    private long done;
+    private long writtenBytes;
 
-    /** Gives the data of the tensors that are written. */
+    /** Supplies the data of the tensors being written. */
     @FunctionalInterface
     public interface TensorData {
         /**
          * Fills {@code destination} to its limit.
          *
-         * @param index of the tensor in the layout
-         * @param offset where the part begins in the tensor's data; parts come in order
-         * @return {@code false}, leaving {@code destination} alone, if the whole tensor is zeros
+         * @param index the tensor's index in the layout
+         * @param offset offset within the tensor's data; parts are requested in order
+         * @return {@code false}, without touching {@code destination}, if the whole tensor is zeros
          */
         boolean fill(int index, long offset, ByteBuffer destination) throws IOException;
 
-        /** Called once a tensor's last part was filled; may refuse what was read. */
+        /** Called after a tensor's last part; may throw to reject the data. */
         default void finished(int index) throws IOException {}
     }
 
@@ -45,11 +45,10 @@ public final class GgufWriter {
     }
 
     /**
-     * Writes the file and forces it to the disk. Stretches of zeros are left as holes where the
-     * file system has them.
+     * Writes the file and syncs it to disk. Runs of zeros become holes if the file system supports
+     * sparse files.
      *
-     * @throws IOException if the data cannot be had or written; nothing stands under {@code target}
-     *     then that was not there before
+     * @throws IOException if the data cannot be read or written; {@code target} is then unchanged
      */
     public static void write(
             GgufLayout layout, TensorData data, Path target, ProgressListener progress)
@@ -115,15 +114,15 @@ public final class GgufWriter {
     }
 
     private void report(long bytes) {
-        done += bytes;
-        progress.at(done, layout.fileBytes());
+        writtenBytes += bytes;
+        progress.onProgress(writtenBytes, layout.fileBytes());
     }
 
     private static void writeFully(FileChannel channel, ByteBuffer bytes, long position)
             throws IOException {
-        long at = position;
+        long offset = position;
         while (bytes.hasRemaining()) {
-            at += channel.write(bytes, at);
+            offset += channel.write(bytes, offset);
         }
     }
 }

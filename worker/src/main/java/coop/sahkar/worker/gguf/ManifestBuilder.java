@@ -6,17 +6,17 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 
-/** Makes the manifest of a model. */
+/** Builds a model's manifest. */
 public final class ManifestBuilder {
     private final GgufModel model;
     private final String name;
     private final String chatTemplate;
 
     /**
-     * Describes a model; nothing is read yet.
+     * Creates a builder without reading any data.
      *
-     * @param name what the model shall be called; {@link DefaultName} makes one
-     * @param chatTemplate to be used instead of the one that the model brings; empty: that one
+     * @param name the model's name; see {@link DefaultName}
+     * @param chatTemplate overrides the model's own chat template; empty for no override
      */
     public ManifestBuilder(GgufModel model, String name, String chatTemplate) {
         this.model = model;
@@ -25,9 +25,9 @@ public final class ManifestBuilder {
     }
 
     /**
-     * Digests the file's tensors on {@code threads} threads and describes the model.
+     * Hashes the file's tensors on {@code threads} threads and builds the manifest.
      *
-     * @throws GgufException if the model cannot be served by the pool; the sentence says why
+     * @throws GgufException if the pool cannot serve the model
      */
     public static ModelManifest build(
             GgufFile file, String name, int threads, ProgressListener progress)
@@ -38,33 +38,33 @@ public final class ManifestBuilder {
     }
 
     /**
-     * Finds out what can be known before the tensors' data is read.
+     * Runs all checks that do not need the tensor data.
      *
-     * @throws GgufException if the pool could not serve the model; the sentence says why
+     * @throws GgufException if the pool cannot serve the model
      */
     public void check() throws GgufException {
-        String none = "0".repeat(ModelDigest.HEX_DIGITS);
-        build(Collections.nCopies(model.tensors().size(), none));
+        String placeholderDigest = "0".repeat(ModelDigest.HEX_DIGITS);
+        build(Collections.nCopies(model.tensors().size(), placeholderDigest));
     }
 
     /**
-     * Makes the manifest.
+     * Builds the manifest.
      *
-     * @param digests SHA-256 of each tensor's data in hex, in the model's order
-     * @throws GgufException if the model cannot be served by the pool; the sentence says why
+     * @param digests hex SHA-256 of each tensor's data, in the model's order
+     * @throws GgufException if the pool cannot serve the model
      */
     public ModelManifest build(List<String> digests) throws GgufException {
-        ModelShape shape = ModelShape.of(model.metadata(), model.what());
+        ModelShape shape = ModelShape.of(model.metadata(), model.displayName());
         List<TensorEntry> tensors = new ArrayList<>();
         for (int i = 0; i < digests.size(); i++) {
-            GgufTensor one = model.tensors().get(i);
+            GgufTensor tensor = model.tensors().get(i);
             tensors.add(
                     new TensorEntry(
-                            one.name(),
-                            one.type(),
-                            one.shape(),
-                            one.offset(),
-                            one.bytes(),
+                            tensor.name(),
+                            tensor.type(),
+                            tensor.shape(),
+                            tensor.offset(),
+                            tensor.bytes(),
                             digests.get(i)));
         }
         Metadata metadata = metadata();
@@ -79,31 +79,32 @@ public final class ManifestBuilder {
                         ManifestValidator.vocabulary(tensors),
                         shape.contextLength(),
                         Quantization.label(metadata, tensors),
-                        shape.grain(),
+                        shape.granularity(),
                         model.version(),
                         metadata,
                         keyValues,
                         tensors,
                         model.fileBytes());
-        ManifestValidator.require(manifest);
-        ManifestValidator.requireKeyValues(manifest, model.metadata());
+        ManifestValidator.validate(manifest);
+        ManifestValidator.validateKeyValues(manifest, model.metadata());
         return manifest;
     }
 
     private Metadata metadata() {
-        Metadata kept = ModelManifest.kept(model.metadata());
+        Metadata retained = ModelManifest.filterMetadata(model.metadata());
         if (chatTemplate.isEmpty() && model.partBytes().size() == 1) {
-            return kept;
+            return retained;
         }
-        MetadataBuilder builder = new MetadataBuilder().copy(kept, _ -> true);
+        MetadataBuilder builder = new MetadataBuilder().copy(retained, _ -> true);
         if (!chatTemplate.isEmpty()) {
             builder.text(ModelManifest.CHAT_TEMPLATE_KEY, chatTemplate);
         }
         if (model.partBytes().size() > 1) {
             List<MetadataValue> bytes = new ArrayList<>();
             model.partBytes()
-                    .forEach(one -> bytes.add(new MetadataValue.IntValue(ValueType.U64, one)));
-            builder.sequence(ModelManifest.PART_BYTES_KEY, ValueType.U64, bytes);
+                    .forEach(partSize ->
+                            bytes.add(new MetadataValue.IntValue(ValueType.U64, partSize)));
+            builder.array(ModelManifest.PART_BYTES_KEY, ValueType.U64, bytes);
         }
         return builder.build();
     }

@@ -14,43 +14,44 @@ import java.util.TreeSet;
 import java.util.regex.Pattern;
 
 /**
- * Finds what is wrong with a manifest. Nothing in it is believed: what can be derived is derived
- * again and compared.
+ * Validates a manifest. Nothing in it is trusted: every derivable field is derived again and
+ * compared.
  */
 public final class ManifestValidator {
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]*");
 
     private final ModelManifest manifest;
-    private final String what;
+    private final String displayName;
 
     private ManifestValidator(ModelManifest manifest) {
         this.manifest = manifest;
-        this.what = "the manifest of " + GgufCursor.shown(manifest.name());
+        this.displayName = "the manifest of " + GgufCursor.sanitize(manifest.name());
     }
 
     /**
-     * Refuses a manifest that does not hold together.
+     * Checks that a manifest is consistent.
      *
-     * @throws GgufException if anything is wrong; the sentence says what
+     * @throws GgufException describing the first problem found
      */
-    public static void require(ModelManifest manifest) throws GgufException {
+    public static void validate(ModelManifest manifest) throws GgufException {
         new ManifestValidator(manifest).check();
     }
 
     /**
-     * Checks the whole key-value pairs, once they are here, against the manifest.
+     * Checks the complete key-value pairs, once downloaded, against the manifest.
      *
-     * @throws GgufException if they are not the ones the manifest was made of
+     * @throws GgufException if the manifest was not built from them
      */
-    public static void requireKeyValues(ModelManifest manifest, Metadata whole)
+    public static void validateKeyValues(ModelManifest manifest, Metadata metadata)
             throws GgufException {
-        ManifestValidator check = new ManifestValidator(manifest);
-        check.refuseIf(
-                !ModelManifest.kept(whole).equals(ModelManifest.kept(manifest.metadata()))
-                        || whole.keys().size() != manifest.keyValues().count(),
+        ManifestValidator validator = new ManifestValidator(manifest);
+        validator.rejectIf(
+                !ModelManifest.filterMetadata(metadata)
+                                .equals(ModelManifest.filterMetadata(manifest.metadata()))
+                        || metadata.keys().size() != manifest.keyValues().count(),
                 "its metadata is not that of the published file");
-        long tokens = whole.sequenceLength("tokenizer.ggml.tokens");
-        check.refuseIf(
+        long tokens = metadata.arrayLength("tokenizer.ggml.tokens");
+        validator.rejectIf(
                 tokens != manifest.vocabulary(),
                 "its tokenizer has %d tokens and its embedding %d rows"
                         .formatted(tokens, manifest.vocabulary()));
@@ -59,15 +60,15 @@ public final class ManifestValidator {
     private void check() throws GgufException {
         if (!NAME.matcher(manifest.name()).matches()
                 || manifest.name().length() > Limits.MAX_MODEL_NAME) {
-            throw refused(
+            throw rejection(
                     "the name must be 1 to %d letters, digits, dots, hyphens and underscores"
                             .formatted(Limits.MAX_MODEL_NAME));
         }
-        refuseIf(
+        rejectIf(
                 manifest.metadata().encodedBytes() > Limits.MAX_MANIFEST_BYTES,
                 "the metadata is larger than %d bytes".formatted(Limits.MAX_MANIFEST_BYTES));
         checkKeyValues(manifest.keyValues());
-        refuseIf(
+        rejectIf(
                 manifest.tensors().size() > Limits.MAX_TENSORS,
                 "it has more than %d tensors".formatted(Limits.MAX_TENSORS));
         for (TensorEntry tensor : manifest.tensors()) {
@@ -75,57 +76,57 @@ public final class ManifestValidator {
         }
         checkNamesAndRanges();
         checkParts();
-        ModelShape shape = ModelShape.of(manifest.metadata(), what);
+        ModelShape shape = ModelShape.of(manifest.metadata(), displayName);
         checkModelTensors(shape);
         checkDerived(shape);
     }
 
     private void checkKeyValues(KeyValueSection section) throws GgufException {
-        refuseIf(
+        rejectIf(
                 manifest.ggufVersion() != 2 && manifest.ggufVersion() != 3,
                 "it is of GGUF version %d, and versions 2 and 3 are read"
                         .formatted(manifest.ggufVersion()));
-        refuseIf(
-                manifest.metadata().keys().stream().anyMatch(ModelManifest::leavesOut),
+        rejectIf(
+                manifest.metadata().keys().stream().anyMatch(ModelManifest::isTokenizerKey),
                 "its metadata holds keys of the tokenizer");
-        refuseIf(
+        rejectIf(
                 section.bytes() < 1
                         || section.bytes() > Limits.MAX_MANIFEST_BYTES
                         || section.offset() < 0
                         || section.offset() > manifest.fileBytes() - section.bytes(),
                 "the key-value section lies outside the published file or is absurdly large");
-        refuseIf(!ModelDigest.isHex(section.sha256()), "the key-value section has no SHA-256");
+        rejectIf(!ModelDigest.isHex(section.sha256()), "the key-value section has no SHA-256");
     }
 
     private void checkTensor(TensorEntry tensor) throws GgufException {
-        String one = "the tensor " + GgufCursor.shown(tensor.name());
-        refuseIf(
+        String label = "the tensor " + GgufCursor.sanitize(tensor.name());
+        rejectIf(
                 tensor.name().getBytes(StandardCharsets.UTF_8).length > GgufTensor.MAX_NAME_BYTES,
-                one + " has a name longer than ggml takes");
-        refuseIf(
+                label + " has a name longer than ggml takes");
+        rejectIf(
                 tensor.shape().isEmpty() || tensor.shape().size() > GgufTensor.MAX_DIMENSIONS,
-                one + " must have 1 to 4 dimensions");
+                label + " must have 1 to 4 dimensions");
         long bytes = -1;
         try {
             bytes = tensor.type().bytes(tensor.shape());
         } catch (ArithmeticException e) {
-            refuseIf(true, "%s has an impossible shape: %s".formatted(one, e.getMessage()));
+            rejectIf(true, "%s has an impossible shape: %s".formatted(label, e.getMessage()));
         }
-        refuseIf(
+        rejectIf(
                 bytes != tensor.bytes(),
-                "%s claims %d bytes; its shape gives %d".formatted(one, tensor.bytes(), bytes));
-        refuseIf(
+                "%s claims %d bytes; its shape gives %d".formatted(label, tensor.bytes(), bytes));
+        rejectIf(
                 tensor.offset() < 0
                         || tensor.offset() > manifest.fileBytes()
                         || bytes > manifest.fileBytes() - tensor.offset(),
-                one + " lies outside the published file");
-        refuseIf(!ModelDigest.isHex(tensor.sha256()), one + " has no SHA-256");
+                label + " lies outside the published file");
+        rejectIf(!ModelDigest.isHex(tensor.sha256()), label + " has no SHA-256");
     }
 
     private void checkNamesAndRanges() throws GgufException {
         Set<String> names = new HashSet<>();
         for (TensorEntry tensor : manifest.tensors()) {
-            refuseIf(
+            rejectIf(
                     !names.add(tensor.name()),
                     "the tensor " + tensor.name() + " stands in it twice");
         }
@@ -133,38 +134,42 @@ public final class ManifestValidator {
         sorted.sort(Comparator.comparingLong(TensorEntry::offset));
         for (int i = 1; i < sorted.size(); i++) {
             TensorEntry before = sorted.get(i - 1);
-            refuseIf(
+            rejectIf(
                     before.offset() + before.bytes() > sorted.get(i).offset(),
                     "the tensors %s and %s overlap".formatted(before.name(), sorted.get(i).name()));
         }
     }
 
-    /** What is fetched as a whole must not lie in two of the published files. */
+    /**
+     * Checks that no tensor or key-value section straddles two published files, since each is
+     * fetched whole.
+     */
     private void checkParts() throws GgufException {
         List<Long> parts = manifest.partBytes();
-        long said = manifest.metadata().whole(GgufModel.COUNT_KEY).orElse(1);
-        refuseIf(
-                said != parts.size(),
+        long declared = manifest.metadata().integer(GgufModel.COUNT_KEY).orElse(1);
+        rejectIf(
+                declared != parts.size(),
                 "it is one part of a model in several files, and the lengths of %d are told, not %d"
-                        .formatted(parts.size(), said));
+                        .formatted(parts.size(), declared));
         NavigableSet<Long> ends = new TreeSet<>();
         long end = 0;
         for (long bytes : parts) {
-            refuseIf(
+            rejectIf(
                     bytes < 1 || bytes > manifest.fileBytes() - end,
                     "its files' lengths are wrong");
             end += bytes;
             ends.add(end);
         }
-        refuseIf(end != manifest.fileBytes(), "its files' lengths are wrong");
-        refuseIf(
+        rejectIf(end != manifest.fileBytes(), "its files' lengths are wrong");
+        rejectIf(
                 manifest.keyValues().offset() + manifest.keyValues().bytes() > parts.getFirst(),
                 "the key-value section goes past the first file");
         for (TensorEntry tensor : manifest.tensors()) {
             Long next = ends.higher(tensor.offset());
-            refuseIf(
+            rejectIf(
                     tensor.bytes() > 0 && (next == null || tensor.offset() + tensor.bytes() > next),
-                    "the tensor %s lies in two files".formatted(GgufCursor.shown(tensor.name())));
+                    "the tensor %s lies in two files"
+                            .formatted(GgufCursor.sanitize(tensor.name())));
         }
     }
 
@@ -178,13 +183,13 @@ public final class ManifestValidator {
             OptionalInt block = TensorNames.block(tensor.name());
             boolean known =
                     block.isPresent()
-                            ? block.getAsInt() < shape.blockCount() + shape.predicting()
-                            : shape.mayHave(tensor.name());
-            refuseIf(
+                            ? block.getAsInt() < shape.blockCount() + shape.mtpBlocks()
+                            : shape.allowsGlobalTensor(tensor.name());
+            rejectIf(
                     !known,
                     "the tensor %s has no place in a model of %d blocks of the architecture %s"
                             .formatted(
-                                    GgufCursor.shown(tensor.name()),
+                                    GgufCursor.sanitize(tensor.name()),
                                     shape.blockCount(),
                                     shape.id()));
             if (block.isPresent() && block.getAsInt() < shape.blockCount()) {
@@ -193,8 +198,8 @@ public final class ManifestValidator {
                 others.add(tensor.name());
             }
         }
-        refuseMissing(shape, blocks, others);
-        if (shape.grain() != shape.blockCount()) {
+        checkRequiredTensors(shape, blocks, others);
+        if (shape.granularity() != shape.blockCount()) {
             checkOutputScales();
         }
     }
@@ -206,7 +211,7 @@ public final class ManifestValidator {
                         .filter(output -> output.type() == TensorType.NVFP4)
                         .isPresent();
         for (TensorEntry tensor : manifest.tensors()) {
-            refuseIf(
+            rejectIf(
                     TensorNames.OUTPUT_SCALES.contains(tensor.name())
                             && !(nvfp4 && tensor.shape().equals(List.of(1L))),
                     "the tensor %s must be a single value that scales an NVFP4 %s"
@@ -214,20 +219,20 @@ public final class ManifestValidator {
         }
     }
 
-    private void refuseMissing(ModelShape shape, List<Set<String>> blocks, Set<String> others)
-            throws GgufException {
+    private void checkRequiredTensors(
+            ModelShape shape, List<Set<String>> blocks, Set<String> others) throws GgufException {
         Architecture architecture = shape.architecture();
-        refuseIf(
-                architecture.mayBeCut()
+        rejectIf(
+                architecture.isSplittable()
                         && !others.contains(TensorNames.OUTPUT_NORM)
                         && !others.contains(TensorNames.OUTPUT_NORM_LFM2),
                 "the tensor %s is missing".formatted(TensorNames.OUTPUT_NORM));
-        refuseIf(
+        rejectIf(
                 architecture.outputRequired() && !others.contains(TensorNames.OUTPUT),
                 "the tensor %s is missing".formatted(TensorNames.OUTPUT));
         for (int block = 0; block < blocks.size(); block++) {
             for (List<String> alternatives : architecture.blockTensors()) {
-                refuseIf(
+                rejectIf(
                         alternatives.stream().noneMatch(blocks.get(block)::contains),
                         "block %d has no tensor %s"
                                 .formatted(block, String.join(" or ", alternatives)));
@@ -235,7 +240,7 @@ public final class ManifestValidator {
         }
         for (String matrix : List.of(TensorNames.EMBEDDING, TensorNames.OUTPUT)) {
             Optional<TensorEntry> tensor = manifest.tensor(matrix);
-            refuseIf(
+            rejectIf(
                     tensor.isPresent()
                             && (tensor.get().shape().size() != 2
                                     || tensor.get().shape().getFirst() != shape.width()),
@@ -245,29 +250,29 @@ public final class ManifestValidator {
 
     private void checkDerived(ModelShape shape) throws GgufException {
         int vocabulary = vocabulary(manifest.tensors());
-        refuseIf(
+        rejectIf(
                 vocabulary < 1,
                 "the tensor %s is missing or has no rows".formatted(TensorNames.EMBEDDING));
-        refuseUnless("architecture", manifest.architecture(), shape.id());
-        refuseUnless("blockCount", manifest.blockCount(), shape.blockCount());
-        refuseUnless("width", manifest.width(), shape.width());
-        refuseUnless("vocabulary", manifest.vocabulary(), vocabulary);
-        refuseUnless("contextLength", manifest.contextLength(), shape.contextLength());
-        // What was published before it could be cut still runs whole.
-        if (manifest.grain() != shape.blockCount()) {
-            refuseUnless("grain", manifest.grain(), shape.grain());
+        requireEqual("architecture", manifest.architecture(), shape.id());
+        requireEqual("blockCount", manifest.blockCount(), shape.blockCount());
+        requireEqual("width", manifest.width(), shape.width());
+        requireEqual("vocabulary", manifest.vocabulary(), vocabulary);
+        requireEqual("contextLength", manifest.contextLength(), shape.contextLength());
+        // A model published before its architecture became splittable still runs unsplit.
+        if (manifest.granularity() != shape.blockCount()) {
+            requireEqual("grain", manifest.granularity(), shape.granularity());
         }
-        refuseUnless(
+        requireEqual(
                 "quantization",
                 manifest.quantization(),
                 Quantization.label(manifest.metadata(), manifest.tensors()));
-        refuseUnless(
+        requireEqual(
                 "digest",
                 manifest.digest(),
                 ModelDigest.of(manifest.metadata(), manifest.keyValues(), manifest.tensors()));
     }
 
-    /** Rows of the embedding; 0 if there is none. */
+    /** Returns the number of rows of the token embedding; 0 if there is none. */
     static int vocabulary(List<TensorEntry> tensors) {
         return tensors.stream()
                 .filter(tensor -> tensor.name().equals(TensorNames.EMBEDDING))
@@ -277,20 +282,20 @@ public final class ManifestValidator {
                 .orElse(0);
     }
 
-    private void refuseUnless(String field, Object said, Object found) throws GgufException {
-        refuseIf(
-                !said.equals(found),
+    private void requireEqual(String field, Object declared, Object derived) throws GgufException {
+        rejectIf(
+                !declared.equals(derived),
                 "it says %s %s, and its contents give %s"
-                        .formatted(field, GgufCursor.shown(said.toString()), found));
+                        .formatted(field, GgufCursor.sanitize(declared.toString()), derived));
     }
 
-    private void refuseIf(boolean wrong, String problem) throws GgufException {
-        if (wrong) {
-            throw refused(problem + GgufException.TAKE_ANOTHER);
+    private void rejectIf(boolean invalid, String problem) throws GgufException {
+        if (invalid) {
+            throw rejection(problem + GgufException.REMEDY);
         }
     }
 
-    private GgufException refused(String problem) {
-        return new GgufException("%s is refused: %s".formatted(what, problem));
+    private GgufException rejection(String problem) {
+        return new GgufException("%s is refused: %s".formatted(displayName, problem));
     }
 }

@@ -17,20 +17,21 @@ import java.util.OptionalLong;
 import java.util.Set;
 
 /**
- * The key-value pairs of a GGUF file: their exact bytes, checked once, and an index into them.
- * Values are decoded when asked for, so a vocabulary of hundreds of thousands of tokens costs its
- * bytes and no more. They lie outside the Java heap, since a worker's is smaller than what some
- * vocabularies would need there.
+ * The key-value pairs of a GGUF file: their exact bytes, validated once, and an index into them.
+ * Values are decoded on demand, so a vocabulary of hundreds of thousands of tokens costs only its
+ * bytes. These are stored off-heap, because some vocabularies would not fit in a worker's heap.
  */
 public final class Metadata {
     private final MemorySegment encoded;
     private final Map<String, Entry> entries;
 
-    /** Where a value lies in the encoded bytes, without its key and type number. */
+    /** The location of a value in the encoded bytes, excluding its key and type id. */
     record Entry(ValueType type, int valueStart, int valueEnd) {}
 
     /**
-     * @param encoded nobody may change them
+     * Wraps indexed bytes.
+     *
+     * @param encoded must not be modified
      */
     Metadata(MemorySegment encoded, Map<String, Entry> entries) {
         this.encoded = encoded.asReadOnly();
@@ -38,30 +39,31 @@ public final class Metadata {
     }
 
     /**
-     * Checks and indexes the bytes of a key-value section.
+     * Validates and indexes a key-value section.
      *
-     * @param encoded key-value pairs as a GGUF v2 or v3 file holds them, nothing before or after
-     * @param what what the bytes are, as error messages should call it
+     * @param encoded exactly the key-value pairs of a GGUF v2 or v3 file
+     * @param displayName the name of the data in error messages
      */
-    public static Metadata decode(byte[] encoded, String what) throws GgufException {
-        MemorySegment own = room(encoded.length);
-        MemorySegment.copy(encoded, 0, own, ValueLayout.JAVA_BYTE, 0, encoded.length);
-        return new Metadata(own, MetadataParser.untilEnd(new GgufCursor(own, what)));
+    public static Metadata decode(byte[] encoded, String displayName) throws GgufException {
+        MemorySegment copy = allocate(encoded.length);
+        MemorySegment.copy(encoded, 0, copy, ValueLayout.JAVA_BYTE, 0, encoded.length);
+        return new Metadata(copy, MetadataParser.readToEnd(new GgufCursor(copy, displayName)));
     }
 
     /**
-     * The same of a file that has these bytes and nothing else. It is read where it lies: it must
-     * stay as it is for as long as the metadata is used.
+     * Like {@link #decode(byte[], String)}, for a file that contains only the section. The file is
+     * memory-mapped and must not change while the metadata is in use.
      */
-    public static Metadata map(Path file, String what) throws GgufException, IOException {
+    public static Metadata map(Path file, String displayName) throws GgufException, IOException {
         try (FileChannel channel = FileChannel.open(file)) {
             MemorySegment bytes = channel.map(MapMode.READ_ONLY, 0, channel.size(), Arena.ofAuto());
-            return new Metadata(bytes, MetadataParser.untilEnd(new GgufCursor(bytes, what)));
+            return new Metadata(
+                    bytes, MetadataParser.readToEnd(new GgufCursor(bytes, displayName)));
         }
     }
 
-    /** Room outside the heap, which is free again when nobody uses it any more. */
-    static MemorySegment room(long bytes) {
+    /** Allocates off-heap memory that is freed by the garbage collector. */
+    static MemorySegment allocate(long bytes) {
         return Arena.ofAuto().allocate(bytes);
     }
 
@@ -70,7 +72,7 @@ public final class Metadata {
         return encoded.toArray(ValueLayout.JAVA_BYTE);
     }
 
-    /** How many bytes {@link #encoded} has. */
+    /** Returns the length of {@link #encoded}. */
     public int encodedBytes() {
         return (int) encoded.byteSize();
     }
@@ -80,7 +82,7 @@ public final class Metadata {
         return entries.keySet();
     }
 
-    /** How the value of {@code key} is stored, or empty if there is no such key. */
+    /** Returns the type of the value under {@code key}; empty if there is no such key. */
     public Optional<ValueType> type(String key) {
         return Optional.ofNullable(entries.get(key)).map(Entry::type);
     }
@@ -97,24 +99,24 @@ public final class Metadata {
     }
 
     /** The integer under {@code key}; empty if there is none or it is of another type. */
-    public OptionalLong whole(String key) {
+    public OptionalLong integer(String key) {
         Entry entry = entries.get(key);
         if (entry == null || entry.type() == ValueType.ARRAY || entry.type() == ValueType.STRING) {
             return OptionalLong.empty();
         }
-        return decode(entry) instanceof MetadataValue.IntValue whole
-                ? OptionalLong.of(whole.value())
+        return decode(entry) instanceof MetadataValue.IntValue integer
+                ? OptionalLong.of(integer.value())
                 : OptionalLong.empty();
     }
 
     /** The array under {@code key}, decoded; empty if there is none or it is of another type. */
-    public Optional<MetadataValue.ArrayValue> sequence(String key) {
+    public Optional<MetadataValue.ArrayValue> array(String key) {
         return value(key, ValueType.ARRAY)
                 .filter(MetadataValue.ArrayValue.class::isInstance)
                 .map(MetadataValue.ArrayValue.class::cast);
     }
 
-    /** The kind of items in the array under {@code key}; empty if there is no array. */
+    /** Returns the element type of the array under {@code key}; empty if there is no array. */
     public Optional<ValueType> elementType(String key) {
         return Optional.ofNullable(entries.get(key))
                 .filter(entry -> entry.type() == ValueType.ARRAY)
@@ -125,19 +127,19 @@ public final class Metadata {
      * The items of the array under {@code key}, if it has exactly {@code count} and each is an
      * integer; nothing is decoded otherwise.
      */
-    public Optional<List<Long>> wholes(String key, int count) {
-        if (sequenceLength(key) != count || !elementType(key).orElseThrow().isWhole()) {
+    public Optional<List<Long>> integers(String key, int count) {
+        if (arrayLength(key) != count || !elementType(key).orElseThrow().isInteger()) {
             return Optional.empty();
         }
-        return sequence(key)
-                .map(sequence ->
-                        sequence.items().stream()
+        return array(key)
+                .map(array ->
+                        array.items().stream()
                                 .map(item -> ((MetadataValue.IntValue) item).value())
                                 .toList());
     }
 
     /** How many items the array under {@code key} has, without decoding it; 0 if there is none. */
-    public long sequenceLength(String key) {
+    public long arrayLength(String key) {
         Entry entry = entries.get(key);
         if (entry == null || entry.type() != ValueType.ARRAY) {
             return 0;
@@ -159,9 +161,9 @@ public final class Metadata {
         return encoded.asByteBuffer();
     }
 
-    private Optional<MetadataValue> value(String key, ValueType wanted) {
+    private Optional<MetadataValue> value(String key, ValueType expectedType) {
         return Optional.ofNullable(entries.get(key))
-                .filter(entry -> entry.type() == wanted)
+                .filter(entry -> entry.type() == expectedType)
                 .map(this::decode);
     }
 

@@ -11,18 +11,18 @@ import java.util.Map;
 import java.util.function.Predicate;
 
 /**
- * Makes {@link Metadata}. Keys keep the order in which they were first put; putting one again
- * replaces its value. Not safe for use by many threads.
+ * Builds {@link Metadata}. Keys keep their first insertion order; putting a key again replaces its
+ * value. Not thread-safe.
  */
 public final class MetadataBuilder {
     private final Map<String, Pair> pairs = new LinkedHashMap<>();
 
     private record Pair(ValueType type, MemorySegment value) {}
 
-    /** Takes over the pairs of {@code source} whose keys are wanted, byte for byte. */
-    public MetadataBuilder copy(Metadata source, Predicate<String> wanted) {
+    /** Copies the pairs of {@code source} whose keys match the filter, byte for byte. */
+    public MetadataBuilder copy(Metadata source, Predicate<String> filter) {
         for (String key : source.keys()) {
-            if (wanted.test(key)) {
+            if (filter.test(key)) {
                 ValueType type = source.type(key).orElseThrow();
                 pairs.put(key, new Pair(type, source.encodedValue(key)));
             }
@@ -53,7 +53,7 @@ public final class MetadataBuilder {
         return put(key, new MetadataValue.BoolValue(value));
     }
 
-    public MetadataBuilder sequence(String key, ValueType element, List<MetadataValue> items) {
+    public MetadataBuilder array(String key, ValueType element, List<MetadataValue> items) {
         return put(key, new MetadataValue.ArrayValue(element, items));
     }
 
@@ -64,7 +64,7 @@ public final class MetadataBuilder {
             size += pair.getKey().getBytes(StandardCharsets.UTF_8).length;
             size += pair.getValue().value().byteSize();
         }
-        MemorySegment encoded = Metadata.room(size);
+        MemorySegment encoded = Metadata.allocate(size);
         ByteBuffer bytes = encoded.asByteBuffer().order(ByteOrder.LITTLE_ENDIAN);
         Map<String, Metadata.Entry> entries = new LinkedHashMap<>();
         pairs.forEach((key, pair) -> {

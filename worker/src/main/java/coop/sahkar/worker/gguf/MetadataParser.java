@@ -7,12 +7,15 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Walks the key-value section of a GGUF file: once to check and index it, later to decode. */
+/**
+ * Parses the key-value section of a GGUF file: once to validate and index it, later to decode
+ * values.
+ */
 final class MetadataParser {
     static final int MAX_KEYS = 65_536;
     static final int MAX_KEY_BYTES = 65_535;
 
-    /** Arrays in arrays, counting the outermost; published files use one. */
+    /** Maximum array nesting, counting the outermost; real files use one level. */
     static final int MAX_NESTING = 4;
 
     private static final int LENGTH_BYTES = 8;
@@ -30,90 +33,93 @@ final class MetadataParser {
     /** Reads {@code count} pairs and copies their bytes, which must stay within the limits. */
     static Metadata read(GgufCursor cursor, long count) throws GgufException {
         if (count > MAX_KEYS) {
-            throw cursor.refuse(
+            throw cursor.corrupt(
                     "it claims %d metadata keys; at most %d are taken".formatted(count, MAX_KEYS));
         }
-        MetadataParser scan = new MetadataParser(cursor);
+        MetadataParser parser = new MetadataParser(cursor);
         for (long i = 0; i < count; i++) {
-            scan.pair();
+            parser.readPair();
         }
-        MemorySegment source = cursor.slice(scan.start, cursor.position() - scan.start);
-        MemorySegment bytes = Metadata.room(source.byteSize()).copyFrom(source);
-        return new Metadata(bytes, scan.entries);
+        MemorySegment source = cursor.slice(parser.start, cursor.position() - parser.start);
+        MemorySegment bytes = Metadata.allocate(source.byteSize()).copyFrom(source);
+        return new Metadata(bytes, parser.entries);
     }
 
     /** Reads pairs up to the end of the bytes. */
-    static Map<String, Metadata.Entry> untilEnd(GgufCursor cursor) throws GgufException {
-        MetadataParser scan = new MetadataParser(cursor);
+    static Map<String, Metadata.Entry> readToEnd(GgufCursor cursor) throws GgufException {
+        MetadataParser parser = new MetadataParser(cursor);
         while (cursor.remaining() > 0) {
-            if (scan.entries.size() == MAX_KEYS) {
-                throw cursor.refuse("it has more than " + MAX_KEYS + " metadata keys");
+            if (parser.entries.size() == MAX_KEYS) {
+                throw cursor.corrupt("it has more than " + MAX_KEYS + " metadata keys");
             }
-            scan.pair();
+            parser.readPair();
         }
-        return scan.entries;
+        return parser.entries;
     }
 
-    private void pair() throws GgufException {
+    private void readPair() throws GgufException {
         String key = cursor.text(MAX_KEY_BYTES, "a metadata key");
-        String what = "the value of " + key;
-        ValueType type = type("the type of " + key);
+        String description = "the value of " + key;
+        ValueType type = readType("the type of " + key);
         long valueStart = cursor.position() - start;
-        skip(type, what, 0);
+        skip(type, description, 0);
         long valueEnd = cursor.position() - start;
         if (valueEnd > Limits.MAX_MANIFEST_BYTES) {
-            throw cursor.refuse(
+            throw cursor.corrupt(
                     "its metadata is larger than %d bytes".formatted(Limits.MAX_MANIFEST_BYTES));
         }
         Metadata.Entry entry = new Metadata.Entry(type, (int) valueStart, (int) valueEnd);
         if (entries.putIfAbsent(key, entry) != null) {
-            throw cursor.refuse("the metadata key " + key + " stands in it twice");
+            throw cursor.corrupt("the metadata key " + key + " stands in it twice");
         }
     }
 
-    private ValueType type(String what) throws GgufException {
-        int id = cursor.u32(what);
+    private ValueType readType(String description) throws GgufException {
+        int id = cursor.u32(description);
         return ValueType.ofId(id)
                 .orElseThrow(() ->
-                        cursor.refuse(
+                        cursor.corrupt(
                                 "%s is %s, which no version of GGUF has"
-                                        .formatted(what, Integer.toUnsignedString(id))));
+                                        .formatted(description, Integer.toUnsignedString(id))));
     }
 
-    private void skip(ValueType type, String what, int depth) throws GgufException {
+    private void skip(ValueType type, String description, int depth) throws GgufException {
         switch (type) {
-            case STRING -> cursor.skipText(Limits.MAX_MANIFEST_BYTES, what);
-            case ARRAY -> skipArray(what, depth + 1);
-            case BOOL -> skipFlag(what);
-            case U8, I8, U16, I16, U32, I32, F32, U64, I64, F64 -> cursor.skip(type.bytes(), what);
+            case STRING -> cursor.skipText(Limits.MAX_MANIFEST_BYTES, description);
+            case ARRAY -> skipArray(description, depth + 1);
+            case BOOL -> skipFlag(description);
+            case U8, I8, U16, I16, U32, I32, F32, U64, I64, F64 ->
+                    cursor.skip(type.bytes(), description);
         }
     }
 
-    private void skipArray(String what, int depth) throws GgufException {
+    private void skipArray(String description, int depth) throws GgufException {
         if (depth > MAX_NESTING) {
-            throw cursor.refuse("%s holds arrays more than %d deep".formatted(what, MAX_NESTING));
+            throw cursor.corrupt(
+                    "%s holds arrays more than %d deep".formatted(description, MAX_NESTING));
         }
-        ValueType element = type("the element type of " + what);
-        long count = cursor.count(leastBytes(element), "elements in " + what);
+        ValueType element = readType("the element type of " + description);
+        long count = cursor.count(minBytes(element), "elements in " + description);
         switch (element) {
             case STRING, ARRAY, BOOL -> {
                 for (long i = 0; i < count; i++) {
-                    skip(element, what, depth);
+                    skip(element, description, depth);
                 }
             }
             case U8, I8, U16, I16, U32, I32, F32, U64, I64, F64 ->
-                    cursor.skip(count * element.bytes(), what);
+                    cursor.skip(count * element.bytes(), description);
         }
     }
 
-    private void skipFlag(String what) throws GgufException {
-        int value = cursor.u8(what);
+    private void skipFlag(String description) throws GgufException {
+        int value = cursor.u8(description);
         if (value > 1) {
-            throw cursor.refuse("%s is %d, which is neither true nor false".formatted(what, value));
+            throw cursor.corrupt(
+                    "%s is %d, which is neither true nor false".formatted(description, value));
         }
     }
 
-    private static int leastBytes(ValueType element) {
+    private static int minBytes(ValueType element) {
         return switch (element) {
             case STRING -> LENGTH_BYTES;
             case ARRAY -> ARRAY_HEADER_BYTES;
@@ -121,18 +127,18 @@ final class MetadataParser {
         };
     }
 
-    /** The kind of items of a checked array. */
+    /** Returns the element type of a validated array. */
     static ValueType elementOfArray(MemorySegment encoded, Metadata.Entry entry) {
         try {
-            return ValueType.ofId(at(encoded, entry).u32("type")).orElseThrow();
+            return ValueType.ofId(cursorAt(encoded, entry).u32("type")).orElseThrow();
         } catch (GgufException e) {
             throw new IllegalStateException("metadata changed after it was checked", e);
         }
     }
 
-    /** The number of items of a checked array. */
+    /** Returns the length of a validated array. */
     static long lengthOfArray(MemorySegment encoded, Metadata.Entry entry) {
-        GgufCursor cursor = at(encoded, entry);
+        GgufCursor cursor = cursorAt(encoded, entry);
         try {
             cursor.u32("type");
             return cursor.u64("count");
@@ -141,37 +147,43 @@ final class MetadataParser {
         }
     }
 
-    /** A checked value. */
+    /** Decodes a validated value. */
     static MetadataValue decode(MemorySegment encoded, Metadata.Entry entry) {
         try {
-            return decode(at(encoded, entry), entry.type());
+            return decode(cursorAt(encoded, entry), entry.type());
         } catch (GgufException e) {
             throw new IllegalStateException("metadata changed after it was checked", e);
         }
     }
 
-    private static GgufCursor at(MemorySegment encoded, Metadata.Entry entry) {
+    private static GgufCursor cursorAt(MemorySegment encoded, Metadata.Entry entry) {
         GgufCursor cursor = new GgufCursor(encoded, "the metadata");
         cursor.moveTo(entry.valueStart());
         return cursor;
     }
 
     private static MetadataValue decode(GgufCursor cursor, ValueType type) throws GgufException {
-        String what = "a value";
+        String description = "a value";
         return switch (type) {
-            case U8 -> new MetadataValue.IntValue(type, cursor.u8(what));
-            case I8 -> new MetadataValue.IntValue(type, (byte) cursor.u8(what));
-            case U16 -> new MetadataValue.IntValue(type, cursor.u16(what));
-            case I16 -> new MetadataValue.IntValue(type, (short) cursor.u16(what));
-            case U32 -> new MetadataValue.IntValue(type, Integer.toUnsignedLong(cursor.u32(what)));
-            case I32 -> new MetadataValue.IntValue(type, cursor.u32(what));
-            case U64, I64 -> new MetadataValue.IntValue(type, cursor.u64(what));
-            case F32 -> new MetadataValue.FloatValue(type, Float.intBitsToFloat(cursor.u32(what)));
+            case U8 -> new MetadataValue.IntValue(type, cursor.u8(description));
+            case I8 -> new MetadataValue.IntValue(type, (byte) cursor.u8(description));
+            case U16 -> new MetadataValue.IntValue(type, cursor.u16(description));
+            case I16 -> new MetadataValue.IntValue(type, (short) cursor.u16(description));
+            case U32 ->
+                    new MetadataValue.IntValue(
+                            type, Integer.toUnsignedLong(cursor.u32(description)));
+            case I32 -> new MetadataValue.IntValue(type, cursor.u32(description));
+            case U64, I64 -> new MetadataValue.IntValue(type, cursor.u64(description));
+            case F32 ->
+                    new MetadataValue.FloatValue(
+                            type, Float.intBitsToFloat(cursor.u32(description)));
             case F64 ->
-                    new MetadataValue.FloatValue(type, Double.longBitsToDouble(cursor.u64(what)));
-            case BOOL -> new MetadataValue.BoolValue(cursor.u8(what) != 0);
+                    new MetadataValue.FloatValue(
+                            type, Double.longBitsToDouble(cursor.u64(description)));
+            case BOOL -> new MetadataValue.BoolValue(cursor.u8(description) != 0);
             case STRING ->
-                    new MetadataValue.StringValue(cursor.text(Limits.MAX_MANIFEST_BYTES, what));
+                    new MetadataValue.StringValue(
+                            cursor.text(Limits.MAX_MANIFEST_BYTES, description));
             case ARRAY -> decodeArray(cursor);
         };
     }

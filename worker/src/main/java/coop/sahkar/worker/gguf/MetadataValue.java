@@ -2,22 +2,22 @@ package coop.sahkar.worker.gguf;
 
 import java.util.List;
 
-/** The value of a GGUF key. */
+/** The value of a GGUF metadata key. */
 public sealed interface MetadataValue {
-    /** How it is stored. */
+    /** The type as stored in the file. */
     ValueType type();
 
     /**
      * An integer.
      *
-     * @param value the number; of a {@code U64} beyond {@link Long#MAX_VALUE}, its bits
+     * @param value the number; the raw bits for a {@code U64} above {@link Long#MAX_VALUE}
      */
     record IntValue(ValueType type, long value) implements MetadataValue {}
 
     /** A floating-point number. */
     record FloatValue(ValueType type, double value) implements MetadataValue {}
 
-    /** A truth value. */
+    /** A boolean. */
     record BoolValue(boolean value) implements MetadataValue {
         @Override
         public ValueType type() {
@@ -33,12 +33,8 @@ public sealed interface MetadataValue {
         }
     }
 
-    /**
-     * An array; arrays may hold arrays.
-     *
-     * @param element the type of every item
-     */
-    record ArrayValue(ValueType element, List<MetadataValue> items) implements MetadataValue {
+    /** An array, possibly nested. */
+    record ArrayValue(ValueType elementType, List<MetadataValue> items) implements MetadataValue {
         public ArrayValue {
             items = List.copyOf(items);
         }

@@ -33,9 +33,9 @@ final class ModelDigest {
     }
 
     /**
-     * The digest that names a model: over the metadata of its manifest, the digest of the whole
-     * key-value section and, of each tensor in order, name, type, shape and digest. Every part
-     * stands behind its length, so no two models share one input.
+     * Computes the digest that identifies a model. It covers the manifest's metadata, the digest of
+     * the full key-value section, and each tensor's name, type, shape and digest, in order.
+     * Variable-length parts are length-prefixed, so different models never hash the same input.
      */
     static String of(Metadata metadata, KeyValueSection keyValues, List<TensorEntry> tensors) {
         MessageDigest digest = sha256();

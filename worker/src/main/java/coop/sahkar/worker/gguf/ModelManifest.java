@@ -7,29 +7,28 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * All that is to be known about a published model but its weights and its tokenizer: what it is,
- * its metadata, and of each tensor where it lies in the published file and the digest of its data.
+ * Describes a published model without its weights and tokenizer: identity, metadata, and each
+ * tensor's digest and location in the published file.
  *
- * <p>A manifest that came from elsewhere goes through {@link ManifestValidator} before anything in
- * it is believed.
+ * <p>A manifest from another node must pass {@link ManifestValidator} before it is trusted.
  *
- * @param name what people call it: letters, digits, dot, hyphen and underscore
- * @param digest SHA-256 over the metadata, the whole key-value section and every tensor, 64
- *     lower-case hexadecimal digits
- * @param architecture its {@code general.architecture}
- * @param blockCount how many blocks it has
- * @param width floats of one hidden state
- * @param vocabulary tokens in its vocabulary
- * @param contextLength positions it was trained for
- * @param quantization how its weights are stored, for people, such as {@code Q4_K_M}
- * @param grain spans begin at multiples of so many blocks, and have at least so many
+ * @param name display name: letters, digits, dot, hyphen and underscore
+ * @param digest SHA-256 over the metadata, the full key-value section and every tensor, as 64
+ *     lower-case hex digits
+ * @param architecture the value of {@code general.architecture}
+ * @param blockCount number of layers
+ * @param width floats per hidden state
+ * @param vocabulary vocabulary size in tokens
+ * @param contextLength training context length in tokens
+ * @param quantization display label, such as {@code Q4_K_M}
+ * @param granularity spans start at a multiple of this many layers and contain at least this many
  * @param ggufVersion version of the published file, 2 or 3
- * @param metadata the file's key-value pairs less those that {@link #leavesOut} names, and what was
- *     said when it was published
- * @param keyValues where all of them are
+ * @param metadata the file's key-value pairs except those that {@link #isTokenizerKey} matches,
+ *     plus the keys added at publication
+ * @param keyValues location of the full key-value section
  * @param tensors in the published file's order
- * @param fileBytes how long the published file is; of several, all together, since each counts as
- *     beginning where the one before ends
+ * @param fileBytes size of the published file; a multi-part model counts as the concatenation of
+ *     its parts
  */
 public record ModelManifest(
         String name,
@@ -40,51 +39,53 @@ public record ModelManifest(
         int vocabulary,
         int contextLength,
         String quantization,
-        int grain,
+        int granularity,
         int ggufVersion,
         Metadata metadata,
         KeyValueSection keyValues,
         List<TensorEntry> tensors,
         long fileBytes) {
-    /** Chat template that its publisher gave it; stands in the metadata. */
+    /** Metadata key for the chat template that the publisher supplied. */
     static final String CHAT_TEMPLATE_KEY = "sahkar.published.chat_template";
 
-    /** How long each file is of a model that was published in several; stands in the metadata. */
+    /** Metadata key for the file sizes of a multi-part model. */
     static final String PART_BYTES_KEY = "sahkar.published.part_bytes";
 
-    private static final String ADDED = "sahkar.published.";
-    private static final int SHORT_DIGITS = 12;
+    private static final String PUBLISHER_KEY_PREFIX = "sahkar.published.";
+    private static final int SHORT_DIGEST_LENGTH = 12;
 
     public ModelManifest {
         tensors = List.copyOf(tensors);
     }
 
-    /** Whether a manifest leaves a key out: the tokenizer's, which are most of the bytes. */
-    static boolean leavesOut(String key) {
+    /** True for tokenizer keys, which manifests omit because they make up most of the bytes. */
+    static boolean isTokenizerKey(String key) {
         return key.startsWith("tokenizer.");
     }
 
-    /** Whether a key was added to the file's own when the model was published. */
-    static boolean adds(String key) {
-        return key.startsWith(ADDED);
+    /** True if the key was added at publication and is not from the original file. */
+    static boolean isPublisherKey(String key) {
+        return key.startsWith(PUBLISHER_KEY_PREFIX);
     }
 
-    /** What a manifest keeps of a file's key-value pairs. */
-    static Metadata kept(Metadata whole) {
-        return new MetadataBuilder().copy(whole, key -> !leavesOut(key) && !adds(key)).build();
+    /** Returns the key-value pairs of a file that belong in a manifest. */
+    static Metadata filterMetadata(Metadata all) {
+        return new MetadataBuilder()
+                .copy(all, key -> !isTokenizerKey(key) && !isPublisherKey(key))
+                .build();
     }
 
-    /** The chat template that its publisher gave it instead of its own; empty if none. */
+    /** The publisher's override of the model's chat template; empty if there is none. */
     public String chatTemplate() {
         return metadata.text(CHAT_TEMPLATE_KEY).orElse("");
     }
 
-    /** How long each of the published files is, in their order; mostly one. */
+    /** The size of each published file, in order; most models have one file. */
     public List<Long> partBytes() {
-        int count = (int) metadata.sequenceLength(PART_BYTES_KEY);
+        int count = (int) metadata.arrayLength(PART_BYTES_KEY);
         return count == 0
                 ? List.of(fileBytes)
-                : metadata.wholes(PART_BYTES_KEY, count).orElse(List.of());
+                : metadata.integers(PART_BYTES_KEY, count).orElse(List.of());
     }
 
     /** Whether the shard of {@code span} has a tokenizer, and so needs the key-value section. */
@@ -92,46 +93,46 @@ public record ModelManifest(
         return span.isHead() || span.isTail(blockCount);
     }
 
-    /** What names exactly this model: {@code name@digest}. */
+    /** The unique model id, {@code name@digest}. */
     public String id() {
         return name + "@" + digest;
     }
 
-    /** The id as people are shown it, with the first digits of the digest. */
+    /** The id for display, with an abbreviated digest. */
     public String shortId() {
-        return name + "@" + digest.substring(0, SHORT_DIGITS);
+        return name + "@" + digest.substring(0, SHORT_DIGEST_LENGTH);
     }
 
     public Optional<TensorEntry> tensor(String tensorName) {
-        return tensors.stream().filter(one -> one.name().equals(tensorName)).findFirst();
+        return tensors.stream().filter(entry -> entry.name().equals(tensorName)).findFirst();
     }
 
-    /** Whether the output matrix is the embedding. */
-    public boolean tied() {
+    /** True if the embedding matrix is also the output matrix. */
+    public boolean hasTiedEmbeddings() {
         return tensor(TensorNames.OUTPUT).isEmpty();
     }
 
     /**
-     * The first llama.cpp known here that loads the model. Its architecture and its types decide;
-     * b4916 also knows no gemma3 with an output matrix of its own.
+     * The oldest supported llama.cpp release that loads the model, given its architecture and
+     * tensor types. b4916 also cannot load a gemma3 with a separate output matrix.
      */
-    public LlamaRelease oldestRelease() {
+    public LlamaRelease minRelease() {
         LlamaRelease oldest =
                 Architecture.ofId(architecture)
                         .map(Architecture::oldestRelease)
                         .orElse(LlamaRelease.V0_5);
-        if (architecture.equals(Architecture.GEMMA3.id()) && !tied()) {
+        if (architecture.equals(Architecture.GEMMA3.id()) && !hasTiedEmbeddings()) {
             oldest = LlamaRelease.V0_5;
         }
         for (TensorEntry tensor : tensors) {
-            LlamaRelease own = tensor.type().oldestRelease();
-            oldest = own.atLeast(oldest) ? own : oldest;
+            LlamaRelease required = tensor.type().minRelease();
+            oldest = required.atLeast(oldest) ? required : oldest;
         }
         return oldest;
     }
 
-    /** Where it may be cut. */
-    public Cuts cuts() {
-        return new Cuts(blockCount, grain);
+    /** The layer boundaries at which the model may be split. */
+    public Cuts splitPoints() {
+        return new Cuts(blockCount, granularity);
     }
 }

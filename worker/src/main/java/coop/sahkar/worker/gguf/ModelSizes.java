@@ -14,16 +14,16 @@ import java.util.SequencedMap;
 import java.util.Set;
 
 /**
- * What a model's parts take, for whoever divides it among workers.
+ * The sizes of a model's parts, used to place it on workers.
  *
- * @param blockBytes weights of each block
- * @param sharedBytes weights that every shard carries
- * @param headBytes what the head carries besides: the embedding
- * @param tailBytes what the tail carries besides: the output matrix
- * @param tied whether these two are one tensor, which a whole model carries once
- * @param kvBytesPerPosition of each block: bytes one position takes in an F16 KV cache
- * @param buffers what llama.cpp takes for a shard besides
- * @param cuts where it may be divided
+ * @param blockBytes weight bytes of each layer
+ * @param sharedBytes weight bytes that every shard contains
+ * @param headBytes extra bytes in the head shard: the embedding matrix
+ * @param tailBytes extra bytes in the tail shard: the output matrix
+ * @param tied whether the two are one tensor, which an unsplit model stores once
+ * @param kvBytesPerPosition for each layer, bytes per position in an F16 KV cache
+ * @param buffers llama.cpp's additional buffers per shard
+ * @param splitPoints where the model may be split
  */
 public record ModelSizes(
         List<Long> blockBytes,
@@ -33,11 +33,12 @@ public record ModelSizes(
         boolean tied,
         List<Long> kvBytesPerPosition,
         ShardBuffers buffers,
-        Cuts cuts) {
-    private static final Set<String> ENDS = Set.of(TensorNames.EMBEDDING, TensorNames.OUTPUT);
+        Cuts splitPoints) {
+    private static final Set<String> EMBEDDING_AND_OUTPUT =
+            Set.of(TensorNames.EMBEDDING, TensorNames.OUTPUT);
 
-    /** Running states of one sequence. */
-    private static final int STATES = 3;
+    /** Recurrent states per sequence: the current one and two checkpoints. */
+    private static final int STATES_PER_SEQUENCE = 3;
 
     public ModelSizes {
         blockBytes = List.copyOf(blockBytes);
@@ -45,7 +46,7 @@ public record ModelSizes(
     }
 
     /**
-     * Adds a model's tensors up.
+     * Computes the sizes from a manifest.
      *
      * @throws GgufException if the manifest would not pass {@link ManifestValidator}
      */
@@ -60,23 +61,23 @@ public record ModelSizes(
     }
 
     /**
-     * The same of a model in a file; its weights are not read.
+     * Computes the sizes from a file's header, without reading weights.
      *
-     * @throws GgufException if the pool could not serve it; the sentence says why
+     * @throws GgufException if the pool could not serve the model
      */
     public static ModelSizes of(GgufFile file) throws GgufException {
         return of(file.model());
     }
 
     /**
-     * The same of a model of which only that is known.
+     * Computes the sizes from a parsed header.
      *
-     * @throws GgufException if the pool could not serve it; the sentence says why
+     * @throws GgufException if the pool could not serve the model
      */
     public static ModelSizes of(GgufModel model) throws GgufException {
         SequencedMap<String, Long> bytes = new LinkedHashMap<>();
         model.tensors().forEach(tensor -> bytes.put(tensor.name(), tensor.bytes()));
-        ModelShape shape = ModelShape.of(model.metadata(), model.what());
+        ModelShape shape = ModelShape.of(model.metadata(), model.displayName());
         int vocabulary =
                 model.tensors().stream()
                         .filter(tensor -> tensor.name().equals(TensorNames.EMBEDDING))
@@ -94,11 +95,11 @@ public record ModelSizes(
         for (Map.Entry<String, Long> tensor : tensors.entrySet()) {
             OptionalInt block = TensorNames.block(tensor.getKey());
             if (block.isPresent() && block.getAsInt() >= shape.blockCount()) {
-                continue; // It only predicts, and nobody takes it.
+                continue; // Multi-token prediction layers are in no shard.
             }
             if (block.isPresent()) {
                 blocks.set(block.getAsInt(), blocks.get(block.getAsInt()) + tensor.getValue());
-            } else if (!ENDS.contains(tensor.getKey())) {
+            } else if (!EMBEDDING_AND_OUTPUT.contains(tensor.getKey())) {
                 shared += tensor.getValue();
             }
         }
@@ -112,33 +113,34 @@ public record ModelSizes(
                 tied,
                 shape.kvBytesPerPosition(),
                 buffers,
-                new Cuts(shape.blockCount(), shape.grain()));
+                new Cuts(shape.blockCount(), shape.granularity()));
     }
 
     /**
-     * How many sequences a shard can tell apart. Each takes {@value #STATES} running states in a
-     * hybrid model, two of them to go back to; there is room for those where blocks without
-     * attention need no KV.
+     * The maximum number of sequences in a shard. In a hybrid model each needs {@value
+     * #STATES_PER_SEQUENCE} recurrent states, two of them rollback checkpoints; they use the KV
+     * memory that layers without attention do not need.
      *
-     * @param kvCells positions that its KV cache holds
+     * @param kvCells KV cache capacity in positions
      * @throws GgufException if the manifest would not pass {@link ManifestValidator}
      */
-    public static int sequences(ModelManifest manifest, int kvCells) throws GgufException {
+    public static int maxSequences(ModelManifest manifest, int kvCells) throws GgufException {
         ModelShape shape = ModelShape.of(manifest.metadata(), manifest.shortId());
         if (shape.stateBytes() == 0) {
             return Integer.MAX_VALUE;
         }
-        long room = kvCells * Collections.max(shape.kvBytesPerPosition());
-        return Math.clamp(room / (STATES * shape.stateBytes()), 1, Integer.MAX_VALUE);
+        long budgetBytes = kvCells * Collections.max(shape.kvBytesPerPosition());
+        return Math.clamp(
+                budgetBytes / (STATES_PER_SEQUENCE * shape.stateBytes()), 1, Integer.MAX_VALUE);
     }
 
-    /** Query heads of every block; 0 where they differ or are not said. */
+    /** Query heads per layer; 0 if the number varies or is not given. */
     public static int attentionHeads(ModelManifest manifest) {
         return attentionHeads(manifest.metadata(), manifest.architecture());
     }
 
     private static int attentionHeads(Metadata metadata, String architecture) {
-        long heads = metadata.whole(architecture + ".attention.head_count").orElse(0);
+        long heads = metadata.integer(architecture + ".attention.head_count").orElse(0);
         return Math.clamp(heads, 0, Limits.MAX_ATTENTION_HEADS);
     }
 
@@ -152,15 +154,15 @@ public record ModelSizes(
     }
 
     /**
-     * Memory that a shard takes.
+     * Total memory that a shard needs.
      *
-     * @param kvCells positions that its KV cache holds
+     * @param kvCells KV cache capacity in positions
      */
     public long memoryBytes(Span span, int kvCells) {
         return memoryBytes(span, kvCells, ShardBuffers.MAX_ROWS);
     }
 
-    /** The same where batches have at most so many rows. */
+    /** Total memory that a shard needs for batches of at most {@code rows} rows. */
     public long memoryBytes(Span span, int kvCells, int rows) {
         boolean tail = span.isTail(blockBytes.size());
         return shardBytes(span)
@@ -168,7 +170,7 @@ public record ModelSizes(
                 + buffers.bytes(tail, kvCells, rows);
     }
 
-    /** Bytes one position takes in the F16 KV cache of a stage. */
+    /** Bytes per position in a stage's F16 KV cache. */
     public long kvBytesPerPosition(Span span) {
         return sum(kvBytesPerPosition, span);
     }

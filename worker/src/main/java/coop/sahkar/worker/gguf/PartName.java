@@ -7,23 +7,23 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The name of one of several files that are one model: {@code model-00002-of-00003.gguf}.
+ * The file name of one part of a multi-part model: {@code model-00002-of-00003.gguf}.
  *
- * @param stem what all of them begin with
- * @param number of this one, from 1
- * @param count how many there are
+ * @param stem the prefix that all parts share
+ * @param number this part's number, from 1
+ * @param count the number of parts
  */
 public record PartName(String stem, int number, int count) {
-    private static final Pattern FORM =
+    private static final Pattern PATTERN =
             Pattern.compile("(.*)-(\\d{5})-of-(\\d{5})\\.gguf", Pattern.CASE_INSENSITIVE);
 
     /**
-     * Reads a file's name, or the end of an address.
+     * Parses a file name or the end of a URL.
      *
      * @return empty if it does not name a part
      */
     public static Optional<PartName> of(String name) {
-        Matcher matcher = FORM.matcher(name);
+        Matcher matcher = PATTERN.matcher(name);
         if (!matcher.matches()) {
             return Optional.empty();
         }
@@ -35,12 +35,12 @@ public record PartName(String stem, int number, int count) {
     }
 
     /** The name of another part of the same model. */
-    public String part(int other) {
-        return "%s-%05d-of-%05d.gguf".formatted(stem, other, count);
+    public String part(int partNumber) {
+        return "%s-%05d-of-%05d.gguf".formatted(stem, partNumber, count);
     }
 
     /** The names of all parts, in order. */
-    public List<String> all() {
+    public List<String> allParts() {
         List<String> names = new ArrayList<>();
         for (int i = 1; i <= count; i++) {
             names.add(part(i));

@@ -4,10 +4,10 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 
-/** What people call the way a model's weights are stored. */
+/** Derives a model's quantization label, such as {@code Q4_K_M}. */
 final class Quantization {
-    /** llama.cpp's names for mixtures, by {@code general.file_type}. */
-    private static final Map<Long, String> MIXTURES =
+    /** llama.cpp's names for quantization mixes, by {@code general.file_type}. */
+    private static final Map<Long, String> NAME_BY_FILE_TYPE =
             Map.ofEntries(
                     Map.entry(10L, "Q2_K"),
                     Map.entry(11L, "Q3_K_S"),
@@ -22,22 +22,22 @@ final class Quantization {
 
     private Quantization() {}
 
-    /** The name of the mixture where the file says so truly, else the type most bytes are in. */
+    /** The declared mix if it matches the tensors, otherwise the type that holds the most bytes. */
     static String label(Metadata metadata, List<TensorEntry> tensors) {
         Map<TensorType, Long> bytes = new EnumMap<>(TensorType.class);
         tensors.forEach(tensor -> add(bytes, tensor.name(), tensor.type(), tensor.bytes()));
-        return label(metadata, dominant(bytes));
+        return label(metadata, dominantType(bytes));
     }
 
     static String label(GgufModel model) {
         Map<TensorType, Long> bytes = new EnumMap<>(TensorType.class);
         model.tensors().forEach(tensor -> add(bytes, tensor.name(), tensor.type(), tensor.bytes()));
-        return label(model.metadata(), dominant(bytes));
+        return label(model.metadata(), dominantType(bytes));
     }
 
     private static String label(Metadata metadata, TensorType dominant) {
-        String mixture = MIXTURES.get(metadata.whole("general.file_type").orElse(-1));
-        return mixture != null && mixture.startsWith(dominant.name()) ? mixture : dominant.name();
+        String mixName = NAME_BY_FILE_TYPE.get(metadata.integer("general.file_type").orElse(-1));
+        return mixName != null && mixName.startsWith(dominant.name()) ? mixName : dominant.name();
     }
 
     private static void add(Map<TensorType, Long> sums, String name, TensorType type, long bytes) {
@@ -46,7 +46,7 @@ final class Quantization {
         }
     }
 
-    private static TensorType dominant(Map<TensorType, Long> bytes) {
+    private static TensorType dominantType(Map<TensorType, Long> bytes) {
         return bytes.entrySet().stream()
                 .max(Map.Entry.comparingByValue())
                 .map(Map.Entry::getKey)

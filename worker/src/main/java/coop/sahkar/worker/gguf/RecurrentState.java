@@ -5,94 +5,98 @@ import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
 /**
- * What a hybrid model keeps beside its KV: most of its blocks have no attention, but a state of one
- * size, however many positions it has seen.
+ * The recurrent state of a hybrid model. Most of its layers have no attention and keep a fixed-size
+ * state instead of KV, regardless of the number of positions.
  */
 final class RecurrentState {
     private static final int F32_BYTES = 4;
 
-    /** Every so manyeth block has attention where the model does not say which. */
-    private static final int USUAL_INTERVAL = 4;
+    /** Every nth layer has attention, unless the metadata specifies otherwise. */
+    private static final int DEFAULT_ATTENTION_INTERVAL = 4;
 
     private final Metadata metadata;
     private final String prefix;
 
     /**
-     * @param prefix of the keys of the model's architecture
+     * Creates a view of the metadata.
+     *
+     * @param prefix the architecture's key prefix
      */
     RecurrentState(Metadata metadata, String prefix) {
         this.metadata = metadata;
         this.prefix = prefix;
     }
 
-    /** Bytes that it takes in one block for one sequence; 0 if the model keeps none. */
+    /** State size per layer and sequence; 0 if the model has no recurrent state. */
     long bytesPerBlock() {
-        long window = number("shortconv.l_cache");
+        long window = longOrZero("shortconv.l_cache");
         if (window > 0) {
-            return (window - 1) * number("embedding_length") * F32_BYTES;
+            return (window - 1) * longOrZero("embedding_length") * F32_BYTES;
         }
-        long inner = number("ssm.inner_size");
-        long length = number("ssm.state_size");
-        long mixed = inner + 2 * number("ssm.group_count") * length;
-        return ((number("ssm.conv_kernel") - 1) * mixed + length * inner) * F32_BYTES;
+        long innerSize = longOrZero("ssm.inner_size");
+        long stateSize = longOrZero("ssm.state_size");
+        long convChannels = innerSize + 2 * longOrZero("ssm.group_count") * stateSize;
+        return ((longOrZero("ssm.conv_kernel") - 1) * convChannels + stateSize * innerSize)
+                * F32_BYTES;
     }
 
     /**
-     * The finest cut in which each part has a block with attention and one with a state. Of a part
-     * without llama.cpp would leave an input that nothing uses without memory, and end the process.
+     * The smallest split granularity that gives every span both an attention layer and a recurrent
+     * layer. In a shard that lacks either, llama.cpp leaves an unused input unallocated and aborts
+     * the process.
      *
-     * @param all blocks that the metadata speaks of
-     * @param blocks those that are served
+     * @param totalBlocks number of layers in the metadata
+     * @param blocks number of layers that are served
      */
-    int grain(int all, int blocks) {
-        IntPredicate attention = attention(all);
-        IntPredicate state = attention.negate().and(feedForwardOnly(all).negate());
+    int granularity(int totalBlocks, int blocks) {
+        IntPredicate attention = attentionBlocks(totalBlocks);
+        IntPredicate state = attention.negate().and(feedForwardOnlyBlocks(totalBlocks).negate());
         return IntStream.rangeClosed(1, blocks)
-                .filter(grain -> mixed(attention, state, grain, blocks))
+                .filter(granularity -> everySpanHasBoth(attention, state, granularity, blocks))
                 .findFirst()
                 .orElse(blocks);
     }
 
-    private static boolean mixed(
-            IntPredicate attention, IntPredicate state, int grain, int blocks) {
-        return IntStream.range(0, blocks / grain)
+    private static boolean everySpanHasBoth(
+            IntPredicate attention, IntPredicate state, int granularity, int blocks) {
+        return IntStream.range(0, blocks / granularity)
                 .allMatch(part -> {
-                    int first = part * grain;
-                    int end = part == blocks / grain - 1 ? blocks : first + grain;
+                    int first = part * granularity;
+                    int end = part == blocks / granularity - 1 ? blocks : first + granularity;
                     return IntStream.range(first, end).anyMatch(attention)
                             && IntStream.range(first, end).anyMatch(state);
                 });
     }
 
-    /** Which blocks have attention. */
-    private IntPredicate attention(int all) {
-        String states = prefix + "attention.recurrent_layers";
-        if (metadata.sequenceLength(states) == all) {
-            List<MetadataValue> items = metadata.sequence(states).orElseThrow().items();
+    private IntPredicate attentionBlocks(int totalBlocks) {
+        String recurrentKey = prefix + "attention.recurrent_layers";
+        if (metadata.arrayLength(recurrentKey) == totalBlocks) {
+            List<MetadataValue> items = metadata.array(recurrentKey).orElseThrow().items();
             return block -> isZero(items.get(block));
         }
-        String keys = prefix + "attention.head_count_kv";
-        if (metadata.sequenceLength(keys) == all) {
-            List<MetadataValue> items = metadata.sequence(keys).orElseThrow().items();
+        String kvHeadsKey = prefix + "attention.head_count_kv";
+        if (metadata.arrayLength(kvHeadsKey) == totalBlocks) {
+            List<MetadataValue> items = metadata.array(kvHeadsKey).orElseThrow().items();
             return block -> !isZero(items.get(block));
         }
-        long said = number("full_attention_interval");
-        long interval = said > 0 ? said : USUAL_INTERVAL;
+        long declared = longOrZero("full_attention_interval");
+        long interval = declared > 0 ? declared : DEFAULT_ATTENTION_INTERVAL;
         return block -> (block + 1) % interval == 0;
     }
 
-    /** Which blocks are no more than a feed-forward part, where some are. */
-    private IntPredicate feedForwardOnly(int all) {
-        List<Long> lengths = metadata.wholes(prefix + "feed_forward_length", all).orElse(List.of());
+    /** The layers that consist only of a feed-forward network, if any. */
+    private IntPredicate feedForwardOnlyBlocks(int totalBlocks) {
+        List<Long> lengths =
+                metadata.integers(prefix + "feed_forward_length", totalBlocks).orElse(List.of());
         return block -> lengths.contains(0L) && lengths.get(block) > 0;
     }
 
     private static boolean isZero(MetadataValue value) {
         return value.equals(new MetadataValue.BoolValue(false))
-                || (value instanceof MetadataValue.IntValue whole && whole.value() == 0);
+                || (value instanceof MetadataValue.IntValue integer && integer.value() == 0);
     }
 
-    private long number(String key) {
-        return metadata.whole(prefix + key).orElse(0);
+    private long longOrZero(String key) {
+        return metadata.integer(prefix + key).orElse(0);
     }
 }

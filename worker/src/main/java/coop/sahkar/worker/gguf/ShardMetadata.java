@@ -5,36 +5,36 @@ import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
 
-/** What a shard's metadata says differently from the whole model's. */
+/** Derives a shard's metadata from the full model's. */
 final class ShardMetadata {
-    /** Rows of the embedding of a stage that never sees a token. */
-    static final int MIDDLE_VOCABULARY = 32;
+    /** Embedding rows of a middle stage, which never sees a token. */
+    static final int MIDDLE_VOCAB_SIZE = 32;
 
     static final String MODEL_KEY = "sahkar.model";
     static final String FIRST_KEY = "sahkar.span.first";
     static final String END_KEY = "sahkar.span.end";
     static final String BLOCKS_KEY = "sahkar.block_count";
 
-    /** The tensor that hidden states overwrite, where they cannot come in a batch. */
+    /** Names the tensor that incoming hidden states overwrite, if a batch cannot carry them. */
     static final String ENTRY_KEY = "sahkar.entry";
 
-    /** What llama.cpp calls the output of a block, where it is not as usual. */
+    /** Names a layer's output tensor in llama.cpp's graph, if it differs from the default. */
     static final String EXIT_KEY = "sahkar.exit";
 
-    /** How many blocks at the end only predict further tokens; a shard has none. */
-    static final String PREDICTING = "nextn_predict_layers";
+    /** Number of trailing multi-token prediction layers; a shard has none. */
+    static final String MTP_LAYERS_KEY = "nextn_predict_layers";
 
-    /** How many blocks at the beginning have no experts. */
-    private static final String DENSE = "leading_dense_block_count";
+    /** Number of leading layers without experts. */
+    private static final String DENSE_LAYERS_KEY = "leading_dense_block_count";
 
-    /** Into how many blocks a picture goes; with text alone, into none. */
-    private static final String PICTURES = "n_deepstack_layers";
+    /** Number of layers that receive image features; 0 for text only. */
+    private static final String DEEPSTACK_LAYERS_KEY = "n_deepstack_layers";
 
-    /** Up to so many positions llama.cpp takes the one list of factors, and beyond the other. */
-    private static final String FACTORS_CHANGE = "rope.scaling.original_context_length";
+    /** The context length above which llama.cpp switches from short to long RoPE factors. */
+    private static final String ROPE_ORIGINAL_CONTEXT_KEY = "rope.scaling.original_context_length";
 
-    /** Keys that may hold an array with an entry for each block. */
-    private static final Set<String> PER_BLOCK =
+    /** Keys that may hold an array with one entry per layer. */
+    private static final Set<String> PER_BLOCK_KEYS =
             Set.of(
                     "attention.head_count",
                     "attention.head_count_kv",
@@ -44,8 +44,8 @@ final class ShardMetadata {
                     "attention.sliding_window_pattern",
                     "attention.recurrent_layers");
 
-    /** By what a token's embedding is multiplied; hidden states of a stage before are not. */
-    private static final String EMBEDDING_SCALE = "embedding_scale";
+    /** Multiplier for token embeddings; must not apply to an upstream stage's hidden states. */
+    private static final String EMBEDDING_SCALE_KEY = "embedding_scale";
 
     private final ModelManifest manifest;
     private final Metadata source;
@@ -60,27 +60,29 @@ final class ShardMetadata {
     }
 
     /**
-     * @param source all key-value pairs of the published file; without the tokenizer's for a span
-     *     that needs none
+     * Builds the metadata for the shard of {@code span}.
+     *
+     * @param source all key-value pairs of the published file; tokenizer keys may be absent if the
+     *     span does not need them
      */
     static Metadata of(ModelManifest manifest, Span span, Metadata source) {
         return new ShardMetadata(manifest, span, source).build();
     }
 
     private Metadata build() {
-        boolean tokens = manifest.needsTokenizer(span);
+        boolean needsTokenizer = manifest.needsTokenizer(span);
         MetadataBuilder builder = new MetadataBuilder();
         builder.copy(
                 source,
                 key ->
-                        (tokens || !ModelManifest.leavesOut(key))
-                                && !ModelManifest.adds(key)
-                                && !key.equals(prefix + PREDICTING)
+                        (needsTokenizer || !ModelManifest.isTokenizerKey(key))
+                                && !ModelManifest.isPublisherKey(key)
+                                && !key.equals(prefix + MTP_LAYERS_KEY)
                                 && !key.startsWith("split."));
         builder.u32(prefix + "block_count", span.length());
-        if (!tokens) {
+        if (!needsTokenizer) {
             builder.text("tokenizer.ggml.model", "no_vocab");
-            builder.u32(prefix + "vocab_size", MIDDLE_VOCABULARY);
+            builder.u32(prefix + "vocab_size", MIDDLE_VOCAB_SIZE);
         } else if (!manifest.chatTemplate().isEmpty()) {
             builder.text("tokenizer.chat_template", manifest.chatTemplate());
         }
@@ -88,31 +90,33 @@ final class ShardMetadata {
             phi3Window(source, manifest.blockCount())
                     .ifPresent(window -> builder.u32(prefix + "attention.sliding_window", window));
         }
-        if (!span.isHead() && source.type(prefix + EMBEDDING_SCALE).isPresent()) {
-            builder.f32(prefix + EMBEDDING_SCALE, 1);
+        if (!span.isHead() && source.type(prefix + EMBEDDING_SCALE_KEY).isPresent()) {
+            builder.f32(prefix + EMBEDDING_SCALE_KEY, 1);
         }
-        if (source.type(prefix + PICTURES).isPresent()) {
-            builder.u32(prefix + PICTURES, 0);
+        if (source.type(prefix + DEEPSTACK_LAYERS_KEY).isPresent()) {
+            builder.u32(prefix + DEEPSTACK_LAYERS_KEY, 0);
         }
-        source.whole(prefix + DENSE)
-                .ifPresent(count -> builder.u32(prefix + DENSE, Math.max(0, count - span.first())));
+        source.integer(prefix + DENSE_LAYERS_KEY)
+                .ifPresent(count ->
+                        builder.u32(prefix + DENSE_LAYERS_KEY, Math.max(0, count - span.first())));
         if (manifest.architecture().equals(Architecture.DEEPSEEK2.id())) {
-            deepseek(builder);
+            putDeepseekKeys(builder);
         }
-        if (GemmaScale.isLarge(manifest.architecture(), manifest.blockCount())
+        if (GemmaScale.is27B(manifest.architecture(), manifest.blockCount())
                 && span.length() < manifest.blockCount()) {
-            builder.f32(prefix + GemmaScale.FACTOR, GemmaScale.factor(source, prefix));
+            builder.f32(prefix + GemmaScale.FACTOR_KEY, GemmaScale.factor(source, prefix));
         }
         if (manifest.tensor("rope_factors_long.weight").isPresent()) {
-            // By its own room each stage would choose; so all take the factors for long texts.
-            builder.u32(prefix + FACTORS_CHANGE, 1);
+            // Each stage would choose by its own context size, so force the long RoPE factors on
+            // all.
+            builder.u32(prefix + ROPE_ORIGINAL_CONTEXT_KEY, 1);
         }
-        PER_BLOCK.forEach(key -> slice(builder, prefix + key));
+        PER_BLOCK_KEYS.forEach(key -> slice(builder, prefix + key));
         Architecture architecture = Architecture.ofId(manifest.architecture()).orElseThrow();
         if (!span.isHead() && !architecture.entryTensor().isEmpty()) {
             builder.text(ENTRY_KEY, architecture.entryTensor());
         }
-        if (!architecture.exitTensor().equals(Architecture.USUAL_EXIT)) {
+        if (!architecture.exitTensor().equals(Architecture.DEFAULT_EXIT_TENSOR)) {
             builder.text(EXIT_KEY, architecture.exitTensor());
         }
         builder.text(MODEL_KEY, manifest.id());
@@ -122,13 +126,13 @@ final class ShardMetadata {
         return builder.build();
     }
 
-    /** Says what llama.cpp would else guess from the number of blocks. */
-    private void deepseek(MetadataBuilder builder) {
+    /** Sets keys that llama.cpp would otherwise infer from the layer count. */
+    private void putDeepseekKeys(MetadataBuilder builder) {
         int blocks = manifest.blockCount();
-        if (DeepseekVariants.lite(blocks, manifest.vocabulary())) {
+        if (DeepseekVariants.isLite(blocks, manifest.vocabulary())) {
             builder.u32(prefix + "attention.q_lora_rank", 0);
         }
-        if (source.whole(prefix + "expert_gating_func").orElse(0) == 0) {
+        if (source.integer(prefix + "expert_gating_func").orElse(0) == 0) {
             int gating = DeepseekVariants.gating(blocks, manifest.vocabulary());
             builder.u32(prefix + "expert_gating_func", gating);
         }
@@ -136,27 +140,27 @@ final class ShardMetadata {
 
     private void slice(MetadataBuilder builder, String key) {
         ValueType element = source.elementType(key).orElse(ValueType.ARRAY);
-        boolean plain = element != ValueType.ARRAY && element != ValueType.STRING;
-        if (!plain
-                || source.sequenceLength(key) != source.whole(prefix + "block_count").orElse(0)) {
+        boolean scalarElements = element != ValueType.ARRAY && element != ValueType.STRING;
+        if (!scalarElements
+                || source.arrayLength(key) != source.integer(prefix + "block_count").orElse(0)) {
             return;
         }
-        MetadataValue.ArrayValue all = source.sequence(key).orElseThrow();
+        MetadataValue.ArrayValue all = source.array(key).orElseThrow();
         List<MetadataValue> part = all.items().subList(span.first(), span.end());
-        builder.sequence(key, element, part);
+        builder.array(key, element, part);
     }
 
     /**
-     * The window a phi3 model attends to. llama.cpp guesses it from the number of blocks where old
-     * files do not say it; a shard has another number of blocks and must say it.
+     * The sliding window of a phi3 model. For old files that omit it, llama.cpp infers it from the
+     * layer count; a shard has a different count and must state it.
      */
     static OptionalLong phi3Window(Metadata metadata, int blocks) {
-        OptionalLong said = metadata.whole("phi3.attention.sliding_window");
-        if (said.isPresent()) {
-            return said;
+        OptionalLong declared = metadata.integer("phi3.attention.sliding_window");
+        if (declared.isPresent()) {
+            return declared;
         }
-        long context = metadata.whole("phi3.context_length").orElse(0);
-        long kvHeads = metadata.whole("phi3.attention.head_count_kv").orElse(0);
+        long context = metadata.integer("phi3.context_length").orElse(0);
+        long kvHeads = metadata.integer("phi3.attention.head_count_kv").orElse(0);
         if ((blocks == 32 || blocks == 40) && context == 4096) {
             return OptionalLong.of(2047);
         }

@@ -4,16 +4,15 @@ import java.util.List;
 
 /** One tensor of a shard. */
 public sealed interface ShardTensor {
-    /** Its name in the shard. */
+    /** The tensor's name in the shard. */
     String name();
 
-    /** How it is stored. */
     TensorType type();
 
-    /** Elements in each dimension, the fastest first. */
+    /** Elements per dimension, innermost first. */
     List<Long> shape();
 
-    /** The data of a tensor of the model, perhaps under another name. */
+    /** A copy of a model tensor, possibly renamed. */
     record Copy(TensorEntry source, String name) implements ShardTensor {
         @Override
         public TensorType type() {
@@ -26,7 +25,7 @@ public sealed interface ShardTensor {
         }
     }
 
-    /** Zeros, which the loader wants to see and nothing computes with. */
+    /** A zero-filled placeholder that the loader requires but that is never used. */
     record Zero(String name, TensorType type, List<Long> shape) implements ShardTensor {
         public Zero {
             shape = List.copyOf(shape);

@@ -50,7 +50,7 @@ public final class Sidecars {
         String architecture = metadata.text("general.architecture").orElse("");
         return List.of("imatrix", "adapter").contains(metadata.text("general.type").orElse(""))
                 || architecture.equals("clip")
-                || UnsupportedArchitectures.DRAFTS.contains(architecture);
+                || UnsupportedArchitectures.DRAFT_HEADS.contains(architecture);
     }
 
     /** True if the path contains a word that sidecars have, and some models too. */

@@ -10,39 +10,39 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** Digests the tensors of a file, several at once. */
+/** Hashes the tensors of a file in parallel. */
 final class TensorDigests {
-    private static final int PART_BYTES = 1 << 20;
+    private static final int CHUNK_BYTES = 1 << 20;
 
     private final GgufFile file;
     private final ProgressListener progress;
-    private final AtomicLong done = new AtomicLong();
-    private final long total;
+    private final AtomicLong doneBytes = new AtomicLong();
+    private final long totalBytes;
 
     private TensorDigests(GgufFile file, ProgressListener progress) {
         this.file = file;
         this.progress = progress;
-        this.total = file.tensors().stream().mapToLong(GgufTensor::bytes).sum();
+        this.totalBytes = file.tensors().stream().mapToLong(GgufTensor::bytes).sum();
     }
 
-    /** Summaries in the order of the file. */
+    /** Returns the tensors' summaries in file order. */
     static List<TensorSummary> of(GgufFile file, int threads, ProgressListener progress)
             throws IOException, InterruptedException {
-        return new TensorDigests(file, progress).all(threads);
+        return new TensorDigests(file, progress).scanAll(threads);
     }
 
-    private List<TensorSummary> all(int threads) throws IOException, InterruptedException {
+    private List<TensorSummary> scanAll(int threads) throws IOException, InterruptedException {
         ExecutorService executor = Executors.newFixedThreadPool(Math.max(1, threads));
         try {
             List<Future<TensorSummary>> pending = new ArrayList<>();
             for (GgufTensor tensor : file.tensors()) {
-                pending.add(executor.submit(() -> one(tensor)));
+                pending.add(executor.submit(() -> scanTensor(tensor)));
             }
-            List<TensorSummary> digests = new ArrayList<>();
-            for (Future<TensorSummary> one : pending) {
-                digests.add(one.get());
+            List<TensorSummary> summaries = new ArrayList<>();
+            for (Future<TensorSummary> future : pending) {
+                summaries.add(future.get());
             }
-            return digests;
+            return summaries;
         } catch (ExecutionException e) {
             throw new IOException("digesting " + file.path() + " failed: " + e.getMessage(), e);
         } finally {
@@ -51,16 +51,16 @@ final class TensorDigests {
         }
     }
 
-    private TensorSummary one(GgufTensor tensor) throws InterruptedException {
+    private TensorSummary scanTensor(GgufTensor tensor) throws InterruptedException {
         TensorScan scan = new TensorScan(tensor);
         MemorySegment data = file.data(tensor);
-        for (long offset = 0; offset < tensor.bytes(); offset += PART_BYTES) {
+        for (long offset = 0; offset < tensor.bytes(); offset += CHUNK_BYTES) {
             if (Thread.interrupted()) {
                 throw new InterruptedException("digesting was given up");
             }
-            long part = Math.min(PART_BYTES, tensor.bytes() - offset);
-            scan.update(data.asSlice(offset, part).asByteBuffer());
-            progress.at(done.addAndGet(part), total);
+            long length = Math.min(CHUNK_BYTES, tensor.bytes() - offset);
+            scan.update(data.asSlice(offset, length).asByteBuffer());
+            progress.onProgress(doneBytes.addAndGet(length), totalBytes);
         }
         return scan.finish();
     }

@@ -36,8 +36,8 @@ public final class TensorScan {
 
     /** Consumes the next bytes of the tensor. */
     public void update(ByteBuffer data) {
-        for (int at = data.position(); at < data.limit(); at += MIN_RUN_BYTES) {
-            scan(data.slice(at, Math.min(MIN_RUN_BYTES, data.limit() - at)));
+        for (int offset = data.position(); offset < data.limit(); offset += MIN_RUN_BYTES) {
+            scan(data.slice(offset, Math.min(MIN_RUN_BYTES, data.limit() - offset)));
         }
         digest.update(data);
     }

@@ -6,8 +6,8 @@ import java.util.Locale;
 import java.util.Optional;
 
 /**
- * How a tensor's elements are stored, with the numbers ggml gives the types. Elements are packed in
- * blocks along the first dimension: a block of {@code blockElements} takes {@code blockBytes}.
+ * ggml's tensor element types, with their ids. Elements are packed in blocks along the first
+ * dimension: a block of {@code blockElements} takes {@code blockBytes}.
  */
 public enum TensorType {
     F32(0, 1, 4),
@@ -58,7 +58,7 @@ public enum TensorType {
         this.blockBytes = blockBytes;
     }
 
-    /** The number that stands in the file. */
+    /** The type id in a GGUF file. */
     public int id() {
         return id;
     }
@@ -71,19 +71,19 @@ public enum TensorType {
         return blockBytes;
     }
 
-    /** The type a file's number means, or empty for one that is unknown or was withdrawn. */
+    /** Looks up a type id; empty if it is unknown or was removed from ggml. */
     public static Optional<TensorType> ofId(long id) {
         return ALL.stream().filter(type -> type.id == id).findFirst();
     }
 
-    /** The type of that name, in either case. */
+    /** Looks up a type by name, ignoring case. */
     public static Optional<TensorType> ofName(String name) {
         String wanted = name.toUpperCase(Locale.ROOT);
         return ALL.stream().filter(type -> type.name().equals(wanted)).findFirst();
     }
 
-    /** The first llama.cpp known here that computes with it. */
-    public LlamaRelease oldestRelease() {
+    /** The oldest supported llama.cpp release that implements this type. */
+    public LlamaRelease minRelease() {
         return switch (this) {
             case MXFP4, NVFP4, Q1_0, Q2_0 -> LlamaRelease.V0_5;
             case F32,
@@ -127,11 +127,11 @@ public enum TensorType {
     }
 
     /**
-     * Bytes a tensor of this type takes.
+     * The size in bytes of a tensor of this type.
      *
-     * @param shape elements in each dimension, the fastest first
-     * @throws ArithmeticException if a dimension is not positive, the rows do not fit the blocks,
-     *     or the size overflows
+     * @param shape elements per dimension, innermost first
+     * @throws ArithmeticException if a dimension is not positive, the row length is not a multiple
+     *     of the block size, or the size overflows
      */
     public long bytes(List<Long> shape) {
         if (shape.isEmpty() || !fitsRows(shape.getFirst())) {

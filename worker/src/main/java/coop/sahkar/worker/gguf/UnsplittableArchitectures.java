@@ -3,10 +3,9 @@ package coop.sahkar.worker.gguf;
 import java.util.Set;
 
 /**
- * Architectures that are not cut, but run whole on a worker that has room. Their blocks either pass
- * on more than one hidden state, as those of gemma3n do, or no chain of their shards has been
- * compared with the whole model. All of them keep keys and values, and read tokens in the usual
- * way.
+ * Architectures that are never split and run on a single worker with enough memory. Either their
+ * layers pass on more than one hidden state (as in gemma3n), or no chain of their shards has been
+ * verified against the unsplit model. All use a standard KV cache and standard token input.
  */
 final class UnsplittableArchitectures {
     private static final Set<String> ALL =

@@ -4,17 +4,18 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Set;
 
-/** Why models of an architecture that is not an {@link Architecture} are not served. */
+/** Error messages for architectures that have no {@link Architecture} constant. */
 final class UnsupportedArchitectures {
     private static final Map<String, String> REASONS = new LinkedHashMap<>();
 
-    private static final String OTHERS = "one of the architectures llama, qwen3, gemma3 or gpt-oss";
+    private static final String SUGGESTION =
+            "one of the architectures llama, qwen3, gemma3 or gpt-oss";
 
     /** Draft heads for speculative decoding, which cannot run without their model. */
-    static final Set<String> DRAFTS = Set.of("eagle3", "dflash", "gemma4-assistant");
+    static final Set<String> DRAFT_HEADS = Set.of("eagle3", "dflash", "gemma4-assistant");
 
     static {
-        reason(
+        register(
                 "it keeps a recurrent state, which cannot be taken back to an earlier position",
                 "one of the architectures qwen3, qwen3moe or glm4moe",
                 Set.of(
@@ -28,7 +29,7 @@ final class UnsupportedArchitectures {
                         "falcon-h1",
                         "plamo2",
                         "kimi-linear"));
-        reason(
+        register(
                 "it makes embeddings of all tokens together",
                 "an embedding model of the architecture qwen3",
                 Set.of(
@@ -42,36 +43,36 @@ final class UnsupportedArchitectures {
                         "jina-bert-v3",
                         "gemma-embedding",
                         "llama-embed"));
-        reason("it has an encoder beside its decoder", OTHERS, Set.of("t5", "t5encoder"));
-        reason(
+        register("it has an encoder beside its decoder", SUGGESTION, Set.of("t5", "t5encoder"));
+        register(
                 "it writes all tokens at once",
-                OTHERS,
+                SUGGESTION,
                 Set.of("dream", "llada", "llada-moe", "rnd1"));
-        reason(
+        register(
                 "it only sees pictures or hears for another model",
                 "that model's own file, whose name has no mmproj in it",
                 Set.of("clip"));
-        reason(
+        register(
                 "it only drafts tokens from another model's hidden states",
                 "that model's own file",
-                DRAFTS);
-        reason(
+                DRAFT_HEADS);
+        register(
                 "it makes pictures or films, and pools make text",
-                OTHERS,
+                SUGGESTION,
                 Set.of("flux", "sd1", "sd3", "sdxl", "qwen_image", "wan", "ltxv"));
     }
 
     private UnsupportedArchitectures() {}
 
-    private static void reason(String reason, String instead, Set<String> architectures) {
-        architectures.forEach(one -> REASONS.put(one, reason + "; take " + instead));
+    private static void register(String reason, String alternative, Set<String> architectures) {
+        architectures.forEach(id -> REASONS.put(id, reason + "; take " + alternative));
     }
 
-    /** A sentence about why {@code architecture} is not served, and what to take instead. */
-    static String why(String architecture) {
+    /** Explains why {@code architecture} is not supported, and what to use instead. */
+    static String explain(String architecture) {
         String reason =
                 REASONS.getOrDefault(
-                        architecture, "nobody has tried them with a pool; take " + OTHERS);
+                        architecture, "nobody has tried them with a pool; take " + SUGGESTION);
         return "models of the architecture %s are not served: %s".formatted(architecture, reason);
     }
 }

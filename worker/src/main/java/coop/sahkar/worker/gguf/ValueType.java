@@ -3,7 +3,7 @@ package coop.sahkar.worker.gguf;
 import java.util.List;
 import java.util.Optional;
 
-/** The kinds of value a GGUF key may have, with their numbers in the file. */
+/** The types of GGUF metadata values, with their ids. */
 public enum ValueType {
     U8(0, 1),
     I8(1, 1),
@@ -29,18 +29,17 @@ public enum ValueType {
         this.bytes = bytes;
     }
 
-    /** The number that stands in the file. */
+    /** The type id in a GGUF file. */
     int id() {
         return id;
     }
 
-    /** Bytes of one value, or 0 when each value has its own length. */
+    /** Bytes per value, or 0 for variable-length types. */
     int bytes() {
         return bytes;
     }
 
-    /** Whether values are integers. */
-    boolean isWhole() {
+    boolean isInteger() {
         return switch (this) {
             case U8, I8, U16, I16, U32, I32, U64, I64 -> true;
             case F32, BOOL, STRING, ARRAY, F64 -> false;

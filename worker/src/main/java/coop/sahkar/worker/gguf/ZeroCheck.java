@@ -52,7 +52,7 @@ public final class ZeroCheck {
 
         String describe() {
             long percent = Math.ceilDiv(100 * zeros.bytes(), tensor.bytes());
-            return "%s (%d %%)".formatted(GgufCursor.shown(tensor.name()), percent);
+            return "%s (%d %%)".formatted(GgufCursor.sanitize(tensor.name()), percent);
         }
     }
 
@@ -88,7 +88,7 @@ public final class ZeroCheck {
                 ? Optional.empty()
                 : Optional.of(
                         "Warning: %s may be damaged: it has zeros instead of weights in %s. If its output is nonsense, download it again and compare its SHA-256 with the source's."
-                                .formatted(model.what(), describe(suspects)));
+                                .formatted(model.displayName(), describe(suspects)));
     }
 
     private boolean isSuspect(Scanned scanned) {
@@ -108,8 +108,9 @@ public final class ZeroCheck {
         for (int i = 0; i < parts.size(); i++) {
             String file =
                     parts.size() == 1
-                            ? model.what()
-                            : "part %d of %d of %s".formatted(i + 1, parts.size(), model.what());
+                            ? model.displayName()
+                            : "part %d of %d of %s"
+                                    .formatted(i + 1, parts.size(), model.displayName());
             refuseZeroTail(file, between(start, start + parts.get(i)));
             start += parts.get(i);
         }
@@ -117,7 +118,8 @@ public final class ZeroCheck {
 
     private List<Scanned> between(long start, long end) {
         return tensors.stream()
-                .filter(one -> one.tensor().offset() >= start && one.tensor().offset() < end)
+                .filter(scanned ->
+                        scanned.tensor().offset() >= start && scanned.tensor().offset() < end)
                 .toList();
     }
 
@@ -136,7 +138,7 @@ public final class ZeroCheck {
                 break;
             }
         }
-        long dataBytes = contents.stream().mapToLong(one -> one.tensor().bytes()).sum();
+        long dataBytes = contents.stream().mapToLong(scanned -> scanned.tensor().bytes()).sum();
         if (!suspects.isEmpty() && (unaligned || tailBytes >= MAX_ZERO_TAIL_SHARE * dataBytes)) {
             throw new GgufException(
                     "%s is incomplete: the last %d %% of its tensor data are zeros, in %s; finish the download or download it again"

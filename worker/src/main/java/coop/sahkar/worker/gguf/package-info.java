@@ -1,4 +1,4 @@
-/** GGUF files, manifests of models, and shards cut from them. */
+/** GGUF files, model manifests, and the shards built from them. */
 @NullMarked
 package coop.sahkar.worker.gguf;
 

@@ -19,7 +19,7 @@ final class AlternatingTurns {
     static List<ChatTurn> of(List<ChatTurn> turns) {
         List<ChatTurn> result = new ArrayList<>();
         boolean userExpected = true;
-        for (ChatTurn turn : MergedTurns.joined(turns.stream().filter(t -> !isEmpty(t)).toList())) {
+        for (ChatTurn turn : MergedTurns.merge(turns.stream().filter(t -> !isEmpty(t)).toList())) {
             if (turn.role().equals("user")) {
                 if (!userExpected) {
                     result.add(ASSISTANT_PLACEHOLDER);

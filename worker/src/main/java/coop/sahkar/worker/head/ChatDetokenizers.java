@@ -16,12 +16,14 @@ import java.util.regex.Pattern;
  * Markers that a parser needs are visible, whatever their token type.
  */
 final class ChatDetokenizers {
-    private static final byte[] NOTHING = {};
-    private static final Pattern CONTROL_SHAPE = Pattern.compile("<[|｜].+[|｜]>");
+    private static final byte[] EMPTY = {};
+    private static final Pattern CONTROL_TOKEN_PATTERN = Pattern.compile("<[|｜].+[|｜]>");
 
     private ChatDetokenizers() {}
 
     /**
+     * Creates the detokenizer for one request.
+     *
      * @param tools the tools that the request offers
      * @param prompt may end inside reasoning
      */
@@ -40,18 +42,18 @@ final class ChatDetokenizers {
                             ? "[TOOL_CALLS]"
                             : "<tool_call></tool_call>");
         }
-        Detokenizer spelling = showing(visible.toString(), vocabulary);
-        if (tags != null && tags.channels()) {
-            spelling = new HarmonyTranslator(spelling, vocabulary.markers(), tools);
+        Detokenizer detokenizer = withVisibleMarkers(visible.toString(), vocabulary);
+        if (tags != null && tags.usesChannels()) {
+            detokenizer = new HarmonyTranslator(detokenizer, vocabulary.markers(), tools);
         } else if (tags != null && tags.equals(ReasoningTags.GEMMA)) {
-            spelling =
+            detokenizer =
                     new GemmaChannels(
-                            spelling, vocabulary.markers(), tags.isOpen(prompt, vocabulary));
+                            detokenizer, vocabulary.markers(), tags.isOpen(prompt, vocabulary));
         }
         for (ToolCallFormat format : formats) {
-            spelling = new ToolCallTranslator(spelling, format, tools);
+            detokenizer = new ToolCallTranslator(detokenizer, format, tools);
         }
-        return spelling;
+        return detokenizer;
     }
 
     /**
@@ -61,14 +63,14 @@ final class ChatDetokenizers {
     private static List<ToolCallFormat> formats(ChatTemplate template, Markers markers) {
         ToolSupport use = template.toolUse();
         if (use == null) {
-            return ToolCallFormat.in(markers);
+            return ToolCallFormat.detect(markers);
         }
         ToolCallFormat format = use.format();
         return format == null ? List.of() : List.of(format);
     }
 
     /** Shows the markers in {@code visible}, and hides other control tokens. */
-    private static Detokenizer showing(String visible, Vocabulary vocabulary) {
+    private static Detokenizer withVisibleMarkers(String visible, Vocabulary vocabulary) {
         Markers markers = vocabulary.markers();
         Map<Integer, byte[]> shown = new HashMap<>();
         markers.find(visible, (marker, _) -> shown.put(marker.id(), marker.text().getBytes(UTF_8)));
@@ -78,12 +80,12 @@ final class ChatDetokenizers {
                 return marker;
             }
             byte[] piece = vocabulary.piece(token);
-            return isControl(new String(piece, UTF_8), markers) ? NOTHING : piece;
+            return isControl(new String(piece, UTF_8), markers) ? EMPTY : piece;
         };
     }
 
     /** llama.cpp's converter makes such tokens CONTROL; in older files they are USER_DEFINED. */
     private static boolean isControl(String piece, Markers markers) {
-        return markers.contains(piece) && CONTROL_SHAPE.matcher(piece).matches();
+        return markers.contains(piece) && CONTROL_TOKEN_PATTERN.matcher(piece).matches();
     }
 }

@@ -13,22 +13,22 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A model's chat template: turns a conversation into the text the model was trained on. Safe for
- * use by many threads.
+ * A model's chat template: renders a conversation in the format that the model was trained on.
+ * Thread-safe.
  */
 public final class ChatTemplate {
-    /** ChatML, which many models know; for those that know its tokens and bring no template. */
+    /** ChatML, the default for models that have its tokens but no template. */
     public static final String DEFAULT_SOURCE =
             "{% for message in messages %}{{ '<|im_start|>' + message['role'] + '\\n'"
                     + " + message['content'] + '<|im_end|>\\n' }}{% endfor %}"
                     + "{% if add_generation_prompt %}{{ '<|im_start|>assistant\\n' }}{% endif %}";
 
-    /** Characters of a template. The longest in use have about 20,000. */
-    private static final int MAX_SOURCE = 256 * 1024;
+    /** The longest templates in use have about 20,000 characters. */
+    private static final int MAX_SOURCE_CHARS = 256 * 1024;
 
-    private static final int MAX_TEXT = 2 * Limits.MAX_PROMPT_BYTES;
+    private static final int MAX_RENDERED_CHARS = 2 * Limits.MAX_PROMPT_BYTES;
 
-    private static final String NONE =
+    private static final String NO_TEMPLATE_MESSAGE =
             "This model has no chat template, as models have none that only continue texts. Use"
                     + " plain completions, or publish it with a template.";
 
@@ -36,106 +36,119 @@ public final class ChatTemplate {
     private static final ChatTurn PROBE = new ChatTurn("user", "probe-of-user");
 
     private final @Nullable Template template;
-    private final String unusable;
+    private final String unusableMessage;
     private final String bosText;
     private final String eosText;
     private final @Nullable ToolSupport tools;
-    private final Optional<ReasoningTags> thoughts;
+    private final Optional<ReasoningTags> reasoningTags;
 
-    /** Whether messages come as lists of parts, which some templates of models that see expect. */
-    private final boolean inParts;
+    /**
+     * Whether message content is passed as a list of parts, as some vision model templates expect.
+     */
+    private final boolean contentAsParts;
 
     private ChatTemplate(
             @Nullable Template template,
-            String unusable,
+            String unusableMessage,
             String bos,
             String eos,
-            Optional<ReasoningTags> thoughts) {
-        this.thoughts = thoughts;
+            Optional<ReasoningTags> reasoningTags) {
+        this.reasoningTags = reasoningTags;
         this.template = template;
-        this.unusable = unusable;
+        this.unusableMessage = unusableMessage;
         this.bosText = bos;
         this.eosText = eos;
         this.tools = null;
-        this.inParts = false;
+        this.contentAsParts = false;
     }
 
-    private ChatTemplate(ChatTemplate same, @Nullable ToolSupport tools, boolean inParts) {
-        this.thoughts = same.thoughts;
-        this.template = same.template;
-        this.unusable = same.unusable;
-        this.bosText = same.bosText;
-        this.eosText = same.eosText;
+    private ChatTemplate(ChatTemplate base, @Nullable ToolSupport tools, boolean contentAsParts) {
+        this.reasoningTags = base.reasoningTags;
+        this.template = base.template;
+        this.unusableMessage = base.unusableMessage;
+        this.bosText = base.bosText;
+        this.eosText = base.eosText;
         this.tools = tools;
-        this.inParts = inParts;
+        this.contentAsParts = contentAsParts;
     }
 
-    /** What rendering came to. */
+    /** The result of rendering. */
     public sealed interface Rendering {}
 
     /**
-     * The conversation as text.
+     * The rendered prompt.
      *
-     * @param startsWithBos whether it begins with the begin-of-text token's text, so that none must
-     *     be put in front
+     * @param startsWithBos whether it begins with the BOS token's text, so that no BOS must be
+     *     prepended
      * @param rewritten whether {@link HistoryRewriter} had to change the conversation
      */
     public record Rendered(String text, boolean startsWithBos, boolean rewritten)
             implements Rendering {}
 
-    /** It cannot be rendered. */
+    /** The conversation cannot be rendered. */
     public record Refused(Problem problem, TemplateException.Kind kind) implements Rendering {}
 
-    /** Of a model that has none and knows no tokens of {@link #DEFAULT_SOURCE}. */
+    /**
+     * The placeholder for a model that has no template and lacks the tokens of {@link
+     * #DEFAULT_SOURCE}.
+     */
     public static ChatTemplate none() {
-        return new ChatTemplate(null, NONE, "", "", Optional.empty());
+        return new ChatTemplate(null, NO_TEMPLATE_MESSAGE, "", "", Optional.empty());
     }
 
     /**
-     * Takes a template as it stands in a GGUF; never fails, see {@link #check}.
+     * Parses a template from GGUF metadata. Never fails; see {@link #check}.
      *
-     * @param source null or blank: the default
-     * @param bosText text of the begin-of-text token; empty when there is none
-     * @param eosText text of the end-of-text token; empty when there is none
+     * @param source null or blank for the default
+     * @param bosText text of the BOS token; empty if there is none
+     * @param eosText text of the EOS token; empty if there is none
      */
     public static ChatTemplate of(@Nullable String source, String bosText, String eosText) {
-        String given = source == null || source.isBlank() ? DEFAULT_SOURCE : source;
-        if (given.length() > MAX_SOURCE) {
-            return unusable("it is too long", bosText, eosText);
+        String effectiveSource = source == null || source.isBlank() ? DEFAULT_SOURCE : source;
+        if (effectiveSource.length() > MAX_SOURCE_CHARS) {
+            return unusableTemplate("it is too long", bosText, eosText);
         }
         try {
             ChatTemplate plain =
                     new ChatTemplate(
-                            Template.of(given), "", bosText, eosText, ReasoningTags.in(given));
-            ChatTemplate other = new ChatTemplate(plain, null, true);
-            ChatTemplate template = !plain.tellsUser() && other.tellsUser() ? other : plain;
-            return given.contains("tool")
-                    ? new ChatTemplate(template, ToolProbe.of(template), template.inParts)
+                            Template.parse(effectiveSource),
+                            "",
+                            bosText,
+                            eosText,
+                            ReasoningTags.fromTemplateSource(effectiveSource));
+            ChatTemplate withParts = new ChatTemplate(plain, null, true);
+            ChatTemplate template =
+                    !plain.rendersUserContent() && withParts.rendersUserContent()
+                            ? withParts
+                            : plain;
+            return effectiveSource.contains("tool")
+                    ? new ChatTemplate(template, ToolProbe.of(template), template.contentAsParts)
                     : template;
         } catch (TemplateException e) {
-            return unusable(e.problem(), bosText, eosText);
+            return unusableTemplate(e.problem(), bosText, eosText);
         }
     }
 
-    private boolean tellsUser() {
+    private boolean rendersUserContent() {
         return render(List.of(PROBE), true, PROBE_TIME) instanceof Rendered(String text, _, _)
                 && text.contains(PROBE.content());
     }
 
-    private static ChatTemplate unusable(String why, String bosText, String eosText) {
-        return new ChatTemplate(null, broken(why), bosText, eosText, Optional.empty());
+    private static ChatTemplate unusableTemplate(String reason, String bosText, String eosText) {
+        return new ChatTemplate(
+                null, unusableMessageFor(reason), bosText, eosText, Optional.empty());
     }
 
-    /** What the model's thoughts stand between, if it has such. */
-    Optional<ReasoningTags> thoughts() {
-        return thoughts;
+    /** The tags around the model's reasoning, if the template has any. */
+    Optional<ReasoningTags> reasoningTags() {
+        return reasoningTags;
     }
 
     /**
-     * Tries the template on small conversations.
+     * Tests the template on small conversations. A template may deliberately reject some, such as
+     * those with a system message, but not a single user message.
      *
-     * @return why nobody can chat with the model; empty when it works. A template may refuse
-     *     conversations by itself, such as those with a system message, but not the plainest.
+     * @return why the template is unusable; empty if it works
      */
     public Optional<Problem> check() {
         ChatTurn system = new ChatTurn("system", "probe-of-system");
@@ -145,7 +158,7 @@ public final class ChatTemplate {
             return Optional.of(problem);
         }
         if (plain instanceof Rendered(String text, _, _) && !text.contains(PROBE.content())) {
-            return Optional.of(problem(broken("it leaves out what the user says")));
+            return Optional.of(problem(unusableMessageFor("it leaves out what the user says")));
         }
         for (List<ChatTurn> turns :
                 List.of(List.of(system, PROBE), List.of(PROBE, assistant, PROBE))) {
@@ -164,24 +177,26 @@ public final class ChatTemplate {
         return Optional.empty();
     }
 
-    /** How the model is to write calls of functions in conversations rendered here. */
+    /** The syntax of tool calls in completions for this template. */
     public CallSyntax callSyntax() {
         return tools == null ? CallSyntax.TAGGED : tools.syntax();
     }
 
     /**
-     * The grammar for an answer in which functions are called.
+     * The grammar for a completion with tool calls.
      *
-     * @param open one that leaves open how calls are written
-     * @return empty if the model calls in a format of its own and need not call: a grammar for text
-     *     with calls would forbid it that
+     * @param genericGrammar a grammar that leaves the call syntax unspecified
+     * @return empty if the model has a native call format and a call is optional, because a grammar
+     *     for text with calls would forbid that format
      */
-    String callGrammar(String open) {
-        boolean own =
+    String callGrammar(String genericGrammar) {
+        boolean usesNativeFormat =
                 tools != null
                         && (tools.format() != null
-                                || thoughts.filter(ReasoningTags::channels).isPresent());
-        return own && CallSyntax.allowsText(open) ? "" : callSyntax().complete(open);
+                                || reasoningTags.filter(ReasoningTags::usesChannels).isPresent());
+        return usesNativeFormat && CallSyntax.allowsText(genericGrammar)
+                ? ""
+                : callSyntax().complete(genericGrammar);
     }
 
     /** How the template renders tool calls; null if it does not. */
@@ -189,108 +204,118 @@ public final class ChatTemplate {
         return tools;
     }
 
-    /** Whether a text begins with the begin-of-text token's. */
+    /** True if the text begins with the BOS token's text. */
     boolean startsWithBos(String text) {
         return !bosText.isEmpty() && text.startsWith(bosText);
     }
 
-    /** Renders a conversation without functions. */
-    public Rendering render(List<ChatTurn> turns, boolean answerNext, LocalDateTime now) {
-        return render(turns, List.of(), answerNext, now);
+    /** Renders a conversation without tools. */
+    public Rendering render(List<ChatTurn> turns, boolean addGenerationPrompt, LocalDateTime now) {
+        return render(turns, List.of(), addGenerationPrompt, now);
     }
 
     /**
      * Renders a conversation. One that the template rejects is rewritten by {@link
      * HistoryRewriter}.
      *
-     * @param tools functions that may be called; said in plain words if the template knows none
-     * @param answerNext whether to end with what begins the assistant's answer
-     * @param now the date that some templates put in
+     * @param tools the offered tools; described in plain text if the template has no tool support
+     * @param addGenerationPrompt whether to end with the start of an assistant message
+     * @param now the date that some templates insert
      */
     public Rendering render(
-            List<ChatTurn> turns, List<Tool> tools, boolean answerNext, LocalDateTime now) {
-        return render(turns, tools, answerNext, now, Map.of());
+            List<ChatTurn> turns,
+            List<Tool> tools,
+            boolean addGenerationPrompt,
+            LocalDateTime now) {
+        return render(turns, tools, addGenerationPrompt, now, Map.of());
     }
 
     /**
-     * The same with further variables.
+     * Renders a conversation with additional template variables.
      *
-     * @param values by name; those that every template gets cannot be changed
+     * @param values by name; they cannot override the standard variables
      */
     Rendering render(
             List<ChatTurn> turns,
             List<Tool> offered,
-            boolean answerNext,
+            boolean addGenerationPrompt,
             LocalDateTime now,
             Map<String, Object> values) {
         ToolSupport use = tools;
         if (use == null) {
-            List<ChatTurn> spoken = PlainTextTools.spoken(turns, offered);
+            List<ChatTurn> asText = PlainTextTools.rewrite(turns, offered);
             return render(
-                    spoken, List.of(), TemplateValues.CallStyle.PARSED, answerNext, now, values);
+                    asText,
+                    List.of(),
+                    TemplateValues.CallStyle.PARSED,
+                    addGenerationPrompt,
+                    now,
+                    values);
         }
-        return use.offers()
-                ? render(turns, offered, use.calls(), answerNext, now, values)
+        return use.listsTools()
+                ? render(turns, offered, use.callStyle(), addGenerationPrompt, now, values)
                 : render(
-                        PlainTextTools.offered(turns, offered, use.example()),
+                        PlainTextTools.withToolList(turns, offered, use.example()),
                         List.of(),
-                        use.calls(),
-                        answerNext,
+                        use.callStyle(),
+                        addGenerationPrompt,
                         now,
                         values);
     }
 
     private Rendering render(
-            List<ChatTurn> said,
-            List<Tool> known,
-            TemplateValues.CallStyle how,
-            boolean answerNext,
+            List<ChatTurn> conversation,
+            List<Tool> templateTools,
+            TemplateValues.CallStyle callStyle,
+            boolean addGenerationPrompt,
             LocalDateTime now,
             Map<String, Object> values) {
-        return new HistoryRewriter(turns -> renderAsIs(turns, known, how, answerNext, now, values))
-                .render(said);
+        return new HistoryRewriter(turns ->
+                renderAsIs(turns, templateTools, callStyle, addGenerationPrompt, now, values))
+                .render(conversation);
     }
 
-    /** Leaves it to the template to say what functions there are, and what it refuses. */
+    /** Renders without rewriting the history or describing tools in plain text. */
     Rendering renderAsIs(
             List<ChatTurn> turns,
-            List<Tool> known,
-            TemplateValues.CallStyle how,
-            boolean answerNext,
+            List<Tool> templateTools,
+            TemplateValues.CallStyle callStyle,
+            boolean addGenerationPrompt,
             LocalDateTime now,
             Map<String, Object> values) {
         if (template == null) {
-            return new Refused(problem(unusable), TemplateException.Kind.SYNTAX);
+            return new Refused(problem(unusableMessage), TemplateException.Kind.SYNTAX);
         }
         Map<String, @Nullable Object> variables = new HashMap<>(values);
-        variables.put("tools", known.isEmpty() ? null : TemplateValues.tools(known));
+        variables.put(
+                "tools", templateTools.isEmpty() ? null : TemplateValues.tools(templateTools));
         variables.put("documents", null);
-        variables.put("add_generation_prompt", answerNext);
+        variables.put("add_generation_prompt", addGenerationPrompt);
         variables.put("bos_token", bosText);
         variables.put("eos_token", eosText);
         try {
-            variables.put("messages", TemplateValues.messages(turns, how, inParts));
-            String text = template.render(variables, now, MAX_TEXT);
+            variables.put("messages", TemplateValues.messages(turns, callStyle, contentAsParts));
+            String text = template.render(variables, now, MAX_RENDERED_CHARS);
             return new Rendered(text, startsWithBos(text), false);
         } catch (TemplateException e) {
             return e.kind() == TemplateException.Kind.REFUSED
-                    ? new Refused(refused(e.problem()), e.kind())
-                    : new Refused(problem(broken(e.problem())), e.kind());
+                    ? new Refused(rejection(e.problem()), e.kind())
+                    : new Refused(problem(unusableMessageFor(e.problem())), e.kind());
         }
     }
 
-    private static Problem refused(String why) {
+    private static Problem rejection(String reason) {
         return Problem.inField(
-                "messages", "The model's chat template refuses this conversation: " + why);
+                "messages", "The model's chat template refuses this conversation: " + reason);
     }
 
-    private static Problem problem(String sentence) {
-        return Problem.of(Problem.Kind.INVALID_REQUEST, sentence);
+    private static Problem problem(String message) {
+        return Problem.of(Problem.Kind.INVALID_REQUEST, message);
     }
 
-    private static String broken(String why) {
+    private static String unusableMessageFor(String reason) {
         return "The model's chat template cannot be used here: %s. Use plain completions, or publish"
-                        .formatted(why)
+                        .formatted(reason)
                 + " the model with another template.";
     }
 }

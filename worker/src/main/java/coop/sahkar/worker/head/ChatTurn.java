@@ -6,15 +6,15 @@ import java.util.List;
  * One message of a conversation.
  *
  * @param role {@code system}, {@code user}, {@code assistant} or {@code tool}
- * @param content its text; a tool's is what the function returned
- * @param calls the functions that the assistant called
- * @param callId id of the call that a tool's message answers; empty for others
- * @param thought what the assistant thought before it said that; empty if that is not known
+ * @param content the text; for a tool message, the tool's result
+ * @param calls the assistant's tool calls
+ * @param callId for a tool message, the id of the call it responds to; otherwise empty
+ * @param reasoning the assistant's reasoning before the content; empty if unknown
  */
 public record ChatTurn(
-        String role, String content, List<Call> calls, String callId, String thought) {
+        String role, String content, List<Call> calls, String callId, String reasoning) {
 
-    /** A message of which no thoughts are known. */
+    /** A message without reasoning. */
     public ChatTurn(String role, String content, List<Call> calls, String callId) {
         this(role, content, calls, callId, "");
     }
@@ -25,16 +25,15 @@ public record ChatTurn(
     }
 
     /**
-     * A call of a function.
+     * A tool call.
      *
      * @param id unique in the conversation
-     * @param name the function's
-     * @param arguments as the model wrote them: a JSON object if all went well
+     * @param name the tool's name
+     * @param arguments as the model wrote them; normally a JSON object
      */
     public record Call(String id, String name, String arguments) {}
 
-    /** Whether it has to do with functions. */
-    boolean callsOrAnswers() {
+    boolean isToolCallOrResult() {
         return !calls.isEmpty() || role.equals("tool");
     }
 }

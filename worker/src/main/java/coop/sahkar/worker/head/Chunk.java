@@ -3,13 +3,13 @@ package coop.sahkar.worker.head;
 /**
  * Consecutive tokens that the head feeds into its own stage.
  *
- * @param firstPosition position of the first
- * @param tokens at least one; not to be changed
- * @param wantToken whether the tail is to choose the token behind the last that is no draft
- * @param drafts how many of the last tokens are guesses
- * @param cameTrue guesses right before the first position that came true, since the last chunk; not
- *     to be changed
+ * @param firstPosition position of the first token
+ * @param tokens at least one; must not be modified
+ * @param wantToken whether the tail should sample the token after the last non-draft token
+ * @param drafts how many of the trailing tokens are draft tokens
+ * @param acceptedDrafts draft tokens accepted since the previous chunk, which directly precede
+ *     {@code firstPosition}; must not be modified
  */
 @SuppressWarnings("ArrayRecordComponent")
 public record Chunk(
-        int firstPosition, int[] tokens, boolean wantToken, int drafts, int[] cameTrue) {}
+        int firstPosition, int[] tokens, boolean wantToken, int drafts, int[] acceptedDrafts) {}

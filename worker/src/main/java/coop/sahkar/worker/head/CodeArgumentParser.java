@@ -4,9 +4,8 @@ import java.util.List;
 import java.util.regex.Pattern;
 
 /**
- * Turns the arguments of one call into JSON that are written as in a program: {@code a='x', b=[1,
- * None]}, or {@code a:<|"|>x<|"|>,b:{c:true}}. They come piece by piece, without the bracket that
- * opens them.
+ * Converts one tool call's arguments from source code syntax to JSON: {@code a='x', b=[1, None]} or
+ * {@code a:<|"|>x<|"|>,b:{c:true}}. Input arrives incrementally, without the opening bracket.
  */
 final class CodeArgumentParser {
     private static final List<String> QUOTES = List.of("<|\"|>", "'", "\"");
@@ -15,135 +14,139 @@ final class CodeArgumentParser {
 
     private final StringBuilder word = new StringBuilder();
 
-    /** What ends the text that is being read; empty outside texts. */
+    /** The closing quote of the current string; empty outside strings. */
     private String quote = "";
 
     private int depth = 1;
 
-    /** A single value in JSON; nonsense for what is none. */
-    static String json(String value) {
-        StringBuilder said = new StringBuilder();
-        new CodeArgumentParser().read(new StringBuilder(value + ")"), said);
-        return said.isEmpty() ? "" : said.substring(0, said.length() - 1);
+    /** Converts a single value to JSON; the result is unspecified for invalid input. */
+    static String valueToJson(String value) {
+        StringBuilder output = new StringBuilder();
+        new CodeArgumentParser().read(new StringBuilder(value + ")"), output);
+        return output.isEmpty() ? "" : output.substring(0, output.length() - 1);
     }
 
     /**
-     * Goes on.
+     * Consumes as much input as possible.
      *
-     * @param held what came; what was read is taken out
-     * @param said where the JSON goes, with the brace that closes it
+     * @param pending the pending input; consumed characters are removed
+     * @param output receives the JSON, including the closing brace
      * @return whether the arguments are complete
      */
-    boolean read(StringBuilder held, StringBuilder said) {
-        int at = 0;
-        int taken = 1;
-        while (taken > 0 && depth > 0 && at < held.length()) {
-            taken = quote.isEmpty() ? code(held, at, said) : text(held, at, said);
-            at += taken;
+    boolean read(StringBuilder pending, StringBuilder output) {
+        int index = 0;
+        int consumed = 1;
+        while (consumed > 0 && depth > 0 && index < pending.length()) {
+            consumed =
+                    quote.isEmpty()
+                            ? readOutsideString(pending, index, output)
+                            : readString(pending, index, output);
+            index += consumed;
         }
-        held.delete(0, at);
+        pending.delete(0, index);
         return depth == 0;
     }
 
-    /** Reads outside texts; returns how many characters, 0 if more must come first. */
-    private int code(StringBuilder held, int at, StringBuilder said) {
-        for (String mark : QUOTES) {
-            if (begins(held, at, mark)) {
-                if (held.length() - at < mark.length()) {
+    /** Returns the number of characters consumed; 0 if more input is needed. */
+    private int readOutsideString(StringBuilder pending, int index, StringBuilder output) {
+        for (String delimiter : QUOTES) {
+            if (mayStartWith(pending, index, delimiter)) {
+                if (pending.length() - index < delimiter.length()) {
                     return 0;
                 }
-                quote = mark;
-                said.append('"');
-                return mark.length();
+                quote = delimiter;
+                output.append('"');
+                return delimiter.length();
             }
         }
-        char next = held.charAt(at);
+        char next = pending.charAt(index);
         switch (next) {
             case ':', '=' -> {
-                String key = taken();
-                said.append(key.isEmpty() ? "" : TemplateValues.json(key)).append(": ");
+                String key = takeWord();
+                output.append(key.isEmpty() ? "" : TemplateValues.json(key)).append(": ");
             }
-            case ',' -> said.append(literal()).append(", ");
+            case ',' -> output.append(literal()).append(", ");
             case '(', '[', '{' -> {
-                said.append(next == '(' ? '[' : next);
+                output.append(next == '(' ? '[' : next);
                 depth++;
             }
             case ')', ']', '}' -> {
-                said.append(literal());
+                output.append(literal());
                 depth--;
-                said.append(depth == 0 ? '}' : next == ')' ? ']' : next);
+                output.append(depth == 0 ? '}' : next == ')' ? ']' : next);
             }
             default -> word.append(next);
         }
         return 1;
     }
 
-    /** Reads within a text. */
-    private int text(StringBuilder held, int at, StringBuilder said) {
+    private int readString(StringBuilder pending, int index, StringBuilder output) {
         boolean escapes = quote.length() == 1;
-        int plain = at;
-        while (plain < held.length()
-                && !(escapes && held.charAt(plain) == '\\')
-                && !begins(held, plain, quote)) {
-            plain++;
+        int runEnd = index;
+        while (runEnd < pending.length()
+                && !(escapes && pending.charAt(runEnd) == '\\')
+                && !mayStartWith(pending, runEnd, quote)) {
+            runEnd++;
         }
-        if (plain > at) {
-            said.append(TemplateValues.escaped(held.substring(at, plain)));
-            return plain - at;
+        if (runEnd > index) {
+            output.append(TemplateValues.escape(pending.substring(index, runEnd)));
+            return runEnd - index;
         }
-        return begins(held, at, quote) ? end(held, at, said) : escape(held, at, said);
+        return mayStartWith(pending, index, quote)
+                ? readClosingQuote(pending, index, output)
+                : readEscape(pending, index, output);
     }
 
-    /** Ends a text; an apostrophe within a word is none that does. */
-    private int end(StringBuilder held, int at, StringBuilder said) {
+    /** Closes a string, unless the quote is an apostrophe inside a word. */
+    private int readClosingQuote(StringBuilder pending, int index, StringBuilder output) {
         int length = quote.length();
         int needed = length == 1 ? 2 : length;
-        if (held.length() - at < needed) {
+        if (pending.length() - index < needed) {
             return 0;
         }
-        if (length == 1 && Character.isLetterOrDigit(held.charAt(at + 1))) {
-            said.append(TemplateValues.escaped(quote));
+        if (length == 1 && Character.isLetterOrDigit(pending.charAt(index + 1))) {
+            output.append(TemplateValues.escape(quote));
         } else {
-            said.append('"');
+            output.append('"');
             quote = "";
         }
         return length;
     }
 
-    private static int escape(StringBuilder held, int at, StringBuilder said) {
-        if (at + 1 == held.length()) {
+    private static int readEscape(StringBuilder pending, int index, StringBuilder output) {
+        if (index + 1 == pending.length()) {
             return 0;
         }
-        char escaped = held.charAt(at + 1);
-        said.append(
+        char escaped = pending.charAt(index + 1);
+        output.append(
                 switch (escaped) {
                     case '\'' -> "'";
                     case '"', '\\', '/', 'b', 'f', 'n', 'r', 't', 'u' -> "\\" + escaped;
-                    default -> TemplateValues.escaped("\\" + escaped);
+                    default -> TemplateValues.escape("\\" + escaped);
                 });
         return 2;
     }
 
-    /** Whether what came begins with a mark, as far as it came. */
-    private static boolean begins(StringBuilder held, int at, String mark) {
-        int length = Math.min(mark.length(), held.length() - at);
-        return mark.startsWith(held.substring(at, at + length));
+    /** True if the input at this index matches the delimiter, as far as it has arrived. */
+    private static boolean mayStartWith(StringBuilder pending, int index, String delimiter) {
+        int length = Math.min(delimiter.length(), pending.length() - index);
+        return delimiter.startsWith(pending.substring(index, index + length));
     }
 
-    private String taken() {
-        String all = word.toString().strip();
+    private String takeWord() {
+        String token = word.toString().strip();
         word.setLength(0);
-        return all;
+        return token;
     }
 
     private String literal() {
-        String all = taken();
-        return switch (all) {
+        String token = takeWord();
+        return switch (token) {
             case "" -> "";
             case "True", "true" -> "true";
             case "False", "false" -> "false";
             case "None", "null" -> "null";
-            default -> NUMBER.matcher(all).matches() ? all : TemplateValues.json(all);
+            default -> NUMBER.matcher(token).matches() ? token : TemplateValues.json(token);
         };
     }
 }

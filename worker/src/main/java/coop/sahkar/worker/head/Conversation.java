@@ -12,16 +12,16 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * What is said, and what functions may be called; read from the wire and within bounds.
+ * The messages and tools of a chat request, parsed from the wire and validated against the limits.
  *
  * @param turns oldest first
- * @param values further variables of the chat template
+ * @param values additional chat template variables
  */
 record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> values) {
     private static final int MAX_VALUES = 32;
     private static final int MAX_VALUE_BYTES = 16 * 1024;
 
-    /** Reads a conversation. */
+    /** Parses and validates a chat. */
     static Conversation of(Chat chat) throws PreparedRequest.Rejected {
         int count = chat.getMessagesCount();
         if (count == 0 || count > Limits.MAX_CHAT_MESSAGES) {
@@ -37,17 +37,17 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
             bytes += bytes(turn);
             turns.add(turn);
         }
-        if (chat.getContinuesLast() && (count == 1 || !isBegun(turns.getLast()))) {
+        if (chat.getContinuesLast() && (count == 1 || !isContinuable(turns.getLast()))) {
             throw rejected(
                     "messages",
                     "Only a text of the assistant behind other messages can be continued.");
         }
-        PreparedRequest.requireBytes(bytes, "messages");
-        requireFew(chat.getToolsList());
+        PreparedRequest.checkSize(bytes, "messages");
+        checkToolLimits(chat.getToolsList());
         return new Conversation(turns, tools(chat), values(chat.getTemplateValuesMap()));
     }
 
-    private static boolean isBegun(ChatTurn last) {
+    private static boolean isContinuable(ChatTurn last) {
         return last.role().equals("assistant") && last.calls().isEmpty();
     }
 
@@ -79,21 +79,24 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
     }
 
     private static long bytes(ChatTurn turn) {
-        long bytes = utf8(turn.content()) + utf8(turn.callId()) + utf8(turn.thought());
+        long bytes =
+                utf8Length(turn.content())
+                        + utf8Length(turn.callId())
+                        + utf8Length(turn.reasoning());
         for (ChatTurn.Call call : turn.calls()) {
-            bytes += utf8(call.id()) + utf8(call.name()) + utf8(call.arguments());
+            bytes += utf8Length(call.id()) + utf8Length(call.name()) + utf8Length(call.arguments());
         }
         return bytes;
     }
 
-    /** What may be called in a chat. */
+    /** The tools that a chat offers. */
     static List<Tool> tools(Chat chat) {
         return chat.getToolsList().stream()
                 .map(tool -> new Tool(tool.getName(), tool.getDescription(), tool.getParameters()))
                 .toList();
     }
 
-    private static void requireFew(List<ChatTool> tools) throws PreparedRequest.Rejected {
+    private static void checkToolLimits(List<ChatTool> tools) throws PreparedRequest.Rejected {
         long bytes = tools.stream().mapToLong(ChatTool::getSerializedSize).sum();
         if (tools.size() > Limits.MAX_TOOLS || bytes > Limits.MAX_TOOLS_BYTES) {
             throw rejected(
@@ -108,8 +111,8 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         long bytes = 0;
         Map<String, Object> values = new HashMap<>();
         for (Map.Entry<String, String> value : wire.entrySet()) {
-            bytes += utf8(value.getKey()) + utf8(value.getValue());
-            values.put(value.getKey(), TemplateValues.parsed(value.getValue()));
+            bytes += utf8Length(value.getKey()) + utf8Length(value.getValue());
+            values.put(value.getKey(), TemplateValues.parse(value.getValue()));
         }
         if (values.size() > MAX_VALUES || bytes > MAX_VALUE_BYTES) {
             throw rejected(
@@ -120,7 +123,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         return values;
     }
 
-    private static long utf8(String text) {
+    private static long utf8Length(String text) {
         return text.getBytes(StandardCharsets.UTF_8).length;
     }
 

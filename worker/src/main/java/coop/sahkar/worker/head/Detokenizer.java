@@ -1,13 +1,13 @@
 package coop.sahkar.worker.head;
 
-/** What the tokens of one answer stand for. Owned by whoever reads the answer. */
+/** Converts the tokens of one completion to bytes. May be stateful; owned by one thread. */
 @FunctionalInterface
 interface Detokenizer {
-    /** The bytes that an answer's next token adds to its text; asked once for each, in order. */
+    /** Returns the bytes that the next token adds to the text; called once per token, in order. */
     byte[] next(int token);
 
-    /** What was held back until it was clear what it is, once no more tokens come. */
-    default byte[] rest() {
+    /** Returns any bytes that were held back; called after the last token. */
+    default byte[] flush() {
         return new byte[0];
     }
 }

@@ -10,7 +10,7 @@ import coop.sahkar.worker.engine.Markers;
  * text.
  */
 final class GemmaChannels implements Detokenizer {
-    private static final byte[] NOTHING = {};
+    private static final byte[] EMPTY = {};
 
     private enum State {
         /** Before any text other than whitespace. */
@@ -21,38 +21,40 @@ final class GemmaChannels implements Detokenizer {
         DROPPED
     }
 
-    private final Detokenizer text;
-    private final int open;
-    private final int close;
+    private final Detokenizer delegate;
+    private final int openToken;
+    private final int closeToken;
     private State state;
 
     /**
+     * Wraps a detokenizer.
+     *
      * @param inReasoning whether the prompt has opened the reasoning channel
      */
-    GemmaChannels(Detokenizer text, Markers markers, boolean inReasoning) {
-        this.text = text;
-        this.open = markers.id("<|channel>");
-        this.close = markers.id(ReasoningTags.GEMMA.end());
+    GemmaChannels(Detokenizer delegate, Markers markers, boolean inReasoning) {
+        this.delegate = delegate;
+        this.openToken = markers.id("<|channel>");
+        this.closeToken = markers.id(ReasoningTags.GEMMA.end());
         this.state = inReasoning ? State.REASONING : State.START;
     }
 
     @Override
     public byte[] next(int token) {
-        byte[] piece = text.next(token);
-        State before = state;
-        if (token == close) {
-            state = before == State.START ? State.START : State.CONTENT;
-            return before == State.REASONING ? piece : NOTHING;
+        byte[] piece = delegate.next(token);
+        State previous = state;
+        if (token == closeToken) {
+            state = previous == State.START ? State.START : State.CONTENT;
+            return previous == State.REASONING ? piece : EMPTY;
         }
-        if (token == open) {
+        if (token == openToken) {
             state =
-                    switch (before) {
+                    switch (previous) {
                         case START, REASONING -> State.REASONING;
                         case CONTENT, DROPPED -> State.DROPPED;
                     };
-        } else if (before == State.START && !new String(piece, UTF_8).isBlank()) {
+        } else if (previous == State.START && !new String(piece, UTF_8).isBlank()) {
             state = State.CONTENT;
         }
-        return state == State.DROPPED ? NOTHING : piece;
+        return state == State.DROPPED ? EMPTY : piece;
     }
 }

@@ -1,50 +1,49 @@
 package coop.sahkar.worker.head;
 
 /**
- * How a generation ended.
+ * The outcome and statistics of a finished generation.
  *
- * @param length whether it ran out of tokens or positions; otherwise the model or a stop string
- *     ended it
- * @param promptTokens tokens of the prompt
- * @param completionTokens tokens generated, those of an earlier head and the one that ended it
- *     included
- * @param firstTokenMicros from start to the first token here; 0 when there was none
- * @param decodeMicros from the first token to the last
- * @param reusedTokens tokens of the prompt that the head held already
- * @param drafts tokens that the head guessed and sent ahead
- * @param draftsRight those of them that came true
- * @param stop the stop string that ended it; empty if none did
+ * @param lengthLimited whether it hit the token or context limit; otherwise the model or a stop
+ *     string ended it
+ * @param promptTokens number of prompt tokens
+ * @param completionTokens tokens generated, including those of a previous head and the final token
+ * @param firstTokenMicros time to first token on this head; 0 if there was none
+ * @param decodeMicros time from the first token to the last
+ * @param reusedTokens prompt tokens that the head had cached
+ * @param drafts draft tokens sent
+ * @param draftsAccepted draft tokens accepted
+ * @param stop the stop string that ended the generation; empty if none did
  */
 public record GenerationEnd(
-        boolean length,
+        boolean lengthLimited,
         int promptTokens,
         int completionTokens,
         long firstTokenMicros,
         long decodeMicros,
         int reusedTokens,
         int drafts,
-        int draftsRight,
+        int draftsAccepted,
         String stop) {
 
-    /** One that no stop string ended. */
+    /** Creates an outcome without a stop string. */
     public GenerationEnd(
-            boolean length,
+            boolean lengthLimited,
             int promptTokens,
             int completionTokens,
             long firstTokenMicros,
             long decodeMicros,
             int reusedTokens,
             int drafts,
-            int draftsRight) {
+            int draftsAccepted) {
         this(
-                length,
+                lengthLimited,
                 promptTokens,
                 completionTokens,
                 firstTokenMicros,
                 decodeMicros,
                 reusedTokens,
                 drafts,
-                draftsRight,
+                draftsAccepted,
                 "");
     }
 }

@@ -14,59 +14,61 @@ import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The events of one generation on their way to its reader. The engine's thread never waits: while
- * the reader is slow, what comes is joined into one prefill report and one delta, which the
- * session's positions bound.
+ * Streams one generation's events to the gRPC caller without blocking the engine thread. While the
+ * caller is slow, events are merged into one prefill report and one delta, whose size is bounded by
+ * the session's positions.
  */
 final class GenerationEventStream implements GenerationSink {
     private final ServerCallStreamObserver<GenerationEvent> call;
     private final IntFunction<byte[]> pieces;
     private final AtomicInteger epoch;
-    private final Runnable whenOver;
+    private final Runnable onDone;
 
-    // All below: guarded by this.
+    // All fields below are guarded by this.
     private int prefilled = -1;
     private @Nullable GenerationEvent rerouted;
     private Delta.@Nullable Builder delta;
     private final StringBuilder text = new StringBuilder();
     private @Nullable GenerationEvent leaving;
-    private @Nullable GenerationEvent last;
-    private TokenChances.@Nullable Builder chances;
+    private @Nullable GenerationEvent finalEvent;
+    private TokenChances.@Nullable Builder logprobs;
     private List<Float> embedding = List.of();
-    private boolean over;
+    private boolean closed;
 
     /**
-     * @param pieces the bytes of a token
-     * @param epoch holds the number of the session's newest route
-     * @param whenOver run once, when the engine has said its last word
+     * Creates a stream.
+     *
+     * @param pieces maps a token to its bytes
+     * @param epoch holds the epoch of the session's latest route
+     * @param onDone run once, when the engine reports the final event
      */
     GenerationEventStream(
             ServerCallStreamObserver<GenerationEvent> call,
             IntFunction<byte[]> pieces,
             AtomicInteger epoch,
-            Runnable whenOver) {
+            Runnable onDone) {
         this.call = call;
         this.pieces = pieces;
         this.epoch = epoch;
-        this.whenOver = whenOver;
+        this.onDone = onDone;
     }
 
-    /** Sends what waits, as far as the network takes it. */
+    /** Sends pending events while the transport is ready. */
     synchronized void drain() {
-        while (!over && !call.isCancelled() && call.isReady()) {
-            GenerationEvent next = next();
+        while (!closed && !call.isCancelled() && call.isReady()) {
+            GenerationEvent next = pollEvent();
             if (next == null) {
                 return;
             }
             call.onNext(next);
-            if (next.equals(last)) {
-                over = true;
+            if (next.equals(finalEvent)) {
+                closed = true;
                 call.onCompleted();
             }
         }
     }
 
-    private @Nullable GenerationEvent next() {
+    private @Nullable GenerationEvent pollEvent() {
         if (rerouted != null) {
             GenerationEvent event = rerouted;
             rerouted = null;
@@ -88,66 +90,66 @@ final class GenerationEventStream implements GenerationSink {
             leaving = null;
             return event;
         }
-        return last;
+        return finalEvent;
     }
 
     @Override
-    public synchronized void leaving() {
+    public synchronized void onHeadLeaving() {
         leaving = GenerationEvents.leaving();
         drain();
     }
 
     @Override
-    public synchronized void prefilled(int positions) {
+    public synchronized void onPrefill(int positions) {
         prefilled = positions;
         drain();
     }
 
     @Override
-    public synchronized void delta(int position, int[] tokens, String shown) {
-        Delta.Builder joined = delta;
-        if (joined == null) {
-            joined = Delta.newBuilder().setPosition(position);
-            delta = joined;
+    public synchronized void onDelta(int position, int[] tokens, String visibleText) {
+        Delta.Builder merged = delta;
+        if (merged == null) {
+            merged = Delta.newBuilder().setPosition(position);
+            delta = merged;
         }
         for (int token : tokens) {
-            joined.addTokens(token);
+            merged.addTokens(token);
         }
-        joined.addAllEmbedding(embedding);
+        merged.addAllEmbedding(embedding);
         embedding = List.of();
-        if (chances != null) {
-            joined.addChances(chances);
-            chances = null;
+        if (logprobs != null) {
+            merged.addChances(logprobs);
+            logprobs = null;
         }
-        text.append(shown);
+        text.append(visibleText);
         drain();
     }
 
     @Override
-    public synchronized void embedding(List<Float> state) {
-        embedding = state;
+    public synchronized void onEmbedding(List<Float> hiddenState) {
+        embedding = hiddenState;
     }
 
     @Override
-    public synchronized void chances(List<TokenLogprob> of) {
-        TokenChances.Builder told = TokenChances.newBuilder();
-        for (TokenLogprob one : of) {
-            told.addChances(
+    public synchronized void onLogprobs(List<TokenLogprob> entries) {
+        TokenChances.Builder builder = TokenChances.newBuilder();
+        for (TokenLogprob entry : entries) {
+            builder.addChances(
                     coop.sahkar.proto.v1.TokenChance.newBuilder()
-                            .setToken(one.token())
-                            .setLogProbability(one.logProbability())
-                            .setPiece(ByteString.copyFrom(pieces.apply(one.token()))));
+                            .setToken(entry.token())
+                            .setLogProbability(entry.logprob())
+                            .setPiece(ByteString.copyFrom(pieces.apply(entry.token()))));
         }
-        chances = of.isEmpty() ? null : told;
+        logprobs = entries.isEmpty() ? null : builder;
     }
 
     @Override
-    public void finished(GenerationEnd end) {
-        last(GenerationEvents.finished(end));
+    public void onFinished(GenerationEnd end) {
+        sendFinal(GenerationEvents.finished(end));
     }
 
     @Override
-    public void rerouted(SealedTicket route, long repairMicros) {
+    public void onRerouted(SealedTicket route, long repairMicros) {
         epoch.set(route.ticket().epoch());
         synchronized (this) {
             rerouted = GenerationEvents.rerouted(route, repairMicros);
@@ -156,20 +158,20 @@ final class GenerationEventStream implements GenerationSink {
     }
 
     @Override
-    public void failed(Problem problem, String workerId) {
-        last(GenerationEvents.failed(problem, workerId, false));
+    public void onFailed(Problem problem, String workerId) {
+        sendFinal(GenerationEvents.failed(problem, workerId, false));
     }
 
     @Override
-    public void noSpare(Problem problem, String workerId) {
-        last(GenerationEvents.failed(problem, workerId, true));
+    public void onNoSpareRoute(Problem problem, String workerId) {
+        sendFinal(GenerationEvents.failed(problem, workerId, true));
     }
 
-    private void last(GenerationEvent event) {
-        whenOver.run();
+    private void sendFinal(GenerationEvent event) {
+        onDone.run();
         synchronized (this) {
-            if (last == null) {
-                last = event;
+            if (finalEvent == null) {
+                finalEvent = event;
                 drain();
             }
         }

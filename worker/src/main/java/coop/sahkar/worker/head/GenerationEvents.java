@@ -13,18 +13,18 @@ import coop.sahkar.proto.v1.HeadLeaving;
 import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.Rerouted;
 
-/** What a {@link GenerationSink} is told, as its reader gets it over the network. */
+/** Converts {@link GenerationSink} callbacks to their protobuf events. */
 public final class GenerationEvents {
     private GenerationEvents() {}
 
-    /** As {@link GenerationSink#prefilled}. */
+    /** The event for {@link GenerationSink#onPrefill}. */
     public static GenerationEvent prefilled(int positions) {
         return GenerationEvent.newBuilder()
                 .setPrefilled(Prefilled.newBuilder().setPositions(positions))
                 .build();
     }
 
-    /** As {@link GenerationSink#rerouted}. */
+    /** The event for {@link GenerationSink#onRerouted}. */
     public static GenerationEvent rerouted(SealedTicket sealed, long repairMicros) {
         Ticket route = sealed.ticket();
         Rerouted.Builder rerouted =
@@ -36,18 +36,18 @@ public final class GenerationEvents {
         return GenerationEvent.newBuilder().setRerouted(rerouted).build();
     }
 
-    /** As {@link GenerationSink#leaving}. */
+    /** The event for {@link GenerationSink#onHeadLeaving}. */
     public static GenerationEvent leaving() {
         return GenerationEvent.newBuilder().setLeaving(HeadLeaving.getDefaultInstance()).build();
     }
 
-    /** As {@link GenerationSink#finished}. */
+    /** The event for {@link GenerationSink#onFinished}. */
     public static GenerationEvent finished(GenerationEnd end) {
         return GenerationEvent.newBuilder()
                 .setFinished(
                         Finished.newBuilder()
                                 .setReason(
-                                        end.length()
+                                        end.lengthLimited()
                                                 ? FinishReason.FINISH_REASON_LENGTH
                                                 : FinishReason.FINISH_REASON_STOP)
                                 .setPromptTokens(end.promptTokens())
@@ -56,15 +56,15 @@ public final class GenerationEvents {
                                 .setDecodeMicros(end.decodeMicros())
                                 .setReusedTokens(end.reusedTokens())
                                 .setDrafts(end.drafts())
-                                .setDraftsRight(end.draftsRight())
+                                .setDraftsRight(end.draftsAccepted())
                                 .setStop(end.stop()))
                 .build();
     }
 
     /**
-     * As {@link GenerationSink#failed} and {@link GenerationSink#noSpare}.
+     * The event for {@link GenerationSink#onFailed} and {@link GenerationSink#onNoSpareRoute}.
      *
-     * @param noSpare whether another route was looked for as long as is sensible
+     * @param noSpare whether the search for another route timed out
      */
     public static GenerationEvent failed(Problem problem, String workerId, boolean noSpare) {
         return GenerationEvent.newBuilder()

@@ -6,68 +6,70 @@ import coop.sahkar.worker.engine.TokenLogprob;
 import java.util.List;
 
 /**
- * What the head's engine reports of a generation. Called on the engine's thread and must not block
- * it. Exactly one of {@link #finished} and {@link #failed} comes, last; neither after a
- * cancellation.
+ * Receives a generation's events from the head's engine. Called on the engine thread and must not
+ * block. The last call is exactly one of {@link #onFinished} and {@link #onFailed}; neither follows
+ * a cancellation.
  */
 public interface GenerationSink {
     /**
      * All stages have computed part of the prompt.
      *
-     * @param positions how many positions of the prompt, growing from call to call
+     * @param positions prompt positions computed so far; increases with each call
      */
-    void prefilled(int positions);
+    void onPrefill(int positions);
 
     /**
      * Tokens were committed.
      *
-     * @param position position of the first of them
-     * @param tokens in order; empty when only text that was held back comes
-     * @param text what may be shown now; may be empty
+     * @param position position of the first token
+     * @param tokens in order; empty if only held-back text is being flushed
+     * @param text the text that can be shown; may be empty
      */
-    void delta(int position, int[] tokens, String text);
+    void onDelta(int position, int[] tokens, String text);
 
     /**
-     * How likely the token was that the next {@link #delta} tells of; said before it.
+     * Reports logprobs for the token of the next {@link #onDelta} call.
      *
-     * @param chances the token's own, then the likeliest; empty when nobody asked for them
+     * @param logprobs the sampled token's logprob, then the top logprobs; empty if none were
+     *     requested
      */
-    default void chances(List<TokenLogprob> chances) {}
+    default void onLogprobs(List<TokenLogprob> logprobs) {}
 
     /**
-     * The hidden state that the token was chosen from that the next {@link #delta} tells of; said
-     * before it, if it was asked for.
+     * Reports the hidden state from which the token of the next {@link #onDelta} call was sampled;
+     * called only if it was requested.
      */
-    default void embedding(List<Float> state) {}
+    default void onEmbedding(List<Float> hiddenState) {}
 
     /** The generation is complete. */
-    void finished(GenerationEnd end);
+    void onFinished(GenerationEnd end);
 
     /**
-     * The route is repaired, and the generation goes on along another one.
+     * The route was repaired and the generation continues on the new one.
      *
-     * @param route the right to it; the same session in a later epoch
-     * @param repairMicros from the loss to the new route
+     * @param route the new route's ticket: the same session with a later epoch
+     * @param repairMicros time from the loss to the new route
      */
-    void rerouted(SealedTicket route, long repairMicros);
+    void onRerouted(SealedTicket route, long repairMicros);
 
     /**
-     * The head is about to leave: another should take the generation over. It goes on till then.
+     * The head is about to leave, so another head should take over. Generation continues until
+     * then.
      */
-    void leaving();
+    void onHeadLeaving();
 
     /**
-     * The generation cannot go on, since no other route was found for as long as is sensible. Comes
-     * in the place of {@link #failed}.
+     * The generation failed because the search for another route timed out. Replaces the call to
+     * {@link #onFailed}.
      */
-    default void noSpare(Problem problem, String workerId) {
-        failed(problem, workerId);
+    default void onNoSpareRoute(Problem problem, String workerId) {
+        onFailed(problem, workerId);
     }
 
     /**
-     * The generation cannot go on.
+     * The generation failed.
      *
-     * @param workerId the worker at fault; empty when none is
+     * @param workerId the worker at fault; empty if there is none
      */
-    void failed(Problem problem, String workerId);
+    void onFailed(Problem problem, String workerId);
 }

@@ -6,20 +6,23 @@ import coop.sahkar.worker.engine.Sampling;
 import java.util.Arrays;
 
 /**
- * A generation to run from this head.
+ * A generation to run on this head.
  *
- * @param ticket session, route and limits, verified
- * @param sampling how the tail chooses tokens
- * @param prompt at least one token; not to be changed
- * @param committed tokens that were committed after the prompt before this start; not to be changed
- * @param heard how many of these the reader has; the rest it is told first
- * @param maxTokens most tokens after the prompt, {@code committed} included; at least 1
- * @param text turns tokens into text; owned by the engine's thread from here on
- * @param sink hears what happens
- * @param turn epoch of the session's first route for this generation; the ticket's, unless another
- *     head began it
- * @param restMillis how long the stages may keep the session when it ends well; 0: not at all
- * @param drafter guesses what comes next; owned by the engine's thread from here on
+ * @param ticket the verified session, route and limits
+ * @param sampling the tail's sampling parameters
+ * @param prompt at least one token; must not be modified
+ * @param committed tokens after the prompt that were committed before this start; must not be
+ *     modified
+ * @param deliveredTokens how many of {@code committed} the client has received; the rest are sent
+ *     first
+ * @param maxTokens maximum tokens after the prompt, including {@code committed}; at least 1
+ * @param assembler turns tokens into text; ownership passes to the engine thread
+ * @param sink receives the generation's events
+ * @param turn epoch of the session's first route for this generation; the ticket's epoch, unless
+ *     another head started it
+ * @param cacheTtlMillis how long stages may cache the session after a successful end; 0 disables
+ *     caching
+ * @param drafter proposes draft tokens; ownership passes to the engine thread
  */
 @SuppressWarnings("ArrayRecordComponent")
 public record GenerationStart(
@@ -27,25 +30,27 @@ public record GenerationStart(
         Sampling sampling,
         int[] prompt,
         int[] committed,
-        int heard,
+        int deliveredTokens,
         int maxTokens,
-        TextAssembler text,
+        TextAssembler assembler,
         GenerationSink sink,
         int turn,
-        int restMillis,
+        int cacheTtlMillis,
         Drafter drafter) {
 
-    /** One whose reader has all that was committed before, and that is guessed from its text. */
+    /**
+     * Creates a start whose client has all committed tokens, with drafts looked up in its own text.
+     */
     public GenerationStart(
             SealedTicket ticket,
             Sampling sampling,
             int[] prompt,
             int[] committed,
             int maxTokens,
-            TextAssembler text,
+            TextAssembler assembler,
             GenerationSink sink,
             int turn,
-            int restMillis) {
+            int cacheTtlMillis) {
         this(
                 ticket,
                 sampling,
@@ -53,30 +58,31 @@ public record GenerationStart(
                 committed,
                 committed.length,
                 maxTokens,
-                text,
+                assembler,
                 sink,
                 turn,
-                restMillis,
+                cacheTtlMillis,
                 new Drafter());
     }
 
-    /** The prompt and what was committed after it. */
-    public int[] said() {
+    /** The prompt followed by the committed tokens. */
+    public int[] allTokens() {
         int[] all = Arrays.copyOf(prompt, prompt.length + committed.length);
         System.arraycopy(committed, 0, all, prompt.length, committed.length);
         return all;
     }
 
     /**
-     * The same behind what was committed here since its reader was last heard of.
+     * Returns this start extended by the tokens that this head committed after it lost contact with
+     * the client.
      *
-     * @param past the session's tokens as it was left here, in the same turn
+     * @param past the session's tokens as last seen on this head, in the same turn
      */
-    public GenerationStart goingOn(PastTurn past) {
+    public GenerationStart resumeFrom(PastTurn past) {
         int from = prompt.length + committed.length;
         int to = Math.min(past.tokens().length, prompt.length + maxTokens);
-        if (to <= from || past.common(this) < from || sampling.chances() > 0) {
-            return this; // chances were not kept: who wants them has them computed again
+        if (to <= from || past.commonPrefixLength(this) < from || sampling.logprobs() > 0) {
+            return this; // Logprobs are not cached and are recomputed on request.
         }
         int[] all = Arrays.copyOf(committed, to - prompt.length);
         System.arraycopy(past.tokens(), from, all, committed.length, to - from);
@@ -85,12 +91,12 @@ public record GenerationStart(
                 sampling,
                 prompt,
                 all,
-                heard,
+                deliveredTokens,
                 maxTokens,
-                text,
+                assembler,
                 sink,
                 turn,
-                restMillis,
+                cacheTtlMillis,
                 drafter);
     }
 }

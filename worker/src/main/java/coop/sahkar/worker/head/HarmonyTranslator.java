@@ -14,15 +14,15 @@ import java.util.regex.Pattern;
 /**
  * Translates a response that consists of messages with headers, such as gpt-oss's Harmony format:
  * {@code <|channel|>analysis<|message|>…<|end|><|start|>assistant<|channel|>final<|message|>…}.
- * Muse and Solar Open write variants of it. Reasoning comes out between {@link #THOUGHT} and {@link
- * #THOUGHT_END}, and JSON tool calls in {@link coop.sahkar.proto.CallSyntax#TAGGED}.
+ * Muse and Solar Open write variants of it. Reasoning comes out between {@link #REASONING_BEGIN}
+ * and {@link #REASONING_END}, and JSON tool calls in {@link coop.sahkar.proto.CallSyntax#TAGGED}.
  *
  * <p>Markers are recognized by token id, so the same text in ordinary tokens stays text. Strings in
  * this class hold one byte of UTF-8 per character.
  */
 final class HarmonyTranslator implements Detokenizer {
-    static final String THOUGHT = "<think>";
-    static final String THOUGHT_END = "</think>";
+    static final String REASONING_BEGIN = "<think>";
+    static final String REASONING_END = "</think>";
 
     private static final Pattern CHANNEL =
             Pattern.compile(".*<\\|channel\\|>\\s*(\\w+)", Pattern.DOTALL);
@@ -79,7 +79,7 @@ final class HarmonyTranslator implements Detokenizer {
         DROPPED
     }
 
-    private final Detokenizer text;
+    private final Detokenizer delegate;
     private final List<String> tools;
     private final Map<Integer, Role> roles = new HashMap<>();
     private final StringBuilder header = new StringBuilder();
@@ -91,10 +91,12 @@ final class HarmonyTranslator implements Detokenizer {
     private boolean hasContent;
 
     /**
-     * @param text detokenizes everything but the markers of this format
+     * Wraps a detokenizer.
+     *
+     * @param delegate detokenizes everything but the markers of this format
      */
-    HarmonyTranslator(Detokenizer text, Markers markers, List<Tool> tools) {
-        this.text = text;
+    HarmonyTranslator(Detokenizer delegate, Markers markers, List<Tool> tools) {
+        this.delegate = delegate;
         this.tools = tools.stream().map(Tool::name).toList();
         MARKERS.forEach((role, names) -> names.forEach(name -> roles.put(markers.id(name), role)));
     }
@@ -102,7 +104,7 @@ final class HarmonyTranslator implements Detokenizer {
     @Override
     public byte[] next(int token) {
         switch (roles.get(token)) {
-            case null -> read(new String(text.next(token), ISO_8859_1));
+            case null -> read(new String(delegate.next(token), ISO_8859_1));
             case BOUNDARY -> {
                 endMessage();
                 header.setLength(0);
@@ -120,7 +122,7 @@ final class HarmonyTranslator implements Detokenizer {
 
     /** An end-of-generation token is never passed to {@link #next}, so a message may end here. */
     @Override
-    public byte[] rest() {
+    public byte[] flush() {
         if (state == State.START) {
             output.append(header);
         }
@@ -140,11 +142,11 @@ final class HarmonyTranslator implements Detokenizer {
     }
 
     private void start(String piece) {
-        String all = header.append(piece).toString();
-        if (all.startsWith(RECIPIENT_PREFIX)) {
+        String buffered = header.append(piece).toString();
+        if (buffered.startsWith(RECIPIENT_PREFIX)) {
             state = State.HEADER;
-        } else if (!RECIPIENT_PREFIX.startsWith(all)) {
-            output.append(all);
+        } else if (!RECIPIENT_PREFIX.startsWith(buffered)) {
+            output.append(buffered);
             header.setLength(0);
             hasContent = true;
             state = State.TEXT;
@@ -180,13 +182,13 @@ final class HarmonyTranslator implements Detokenizer {
             state = State.DROPPED;
             return;
         }
-        output.append(inReasoning ? "\n\n" : THOUGHT);
+        output.append(inReasoning ? "\n\n" : REASONING_BEGIN);
         inReasoning = true;
         state = State.TEXT;
     }
 
     private void startContent(State next) {
-        output.append(inReasoning ? THOUGHT_END : "").append(hasContent ? "\n\n" : "");
+        output.append(inReasoning ? REASONING_END : "").append(hasContent ? "\n\n" : "");
         inReasoning = false;
         hasContent = true;
         state = next;

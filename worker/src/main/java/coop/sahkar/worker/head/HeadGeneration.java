@@ -17,75 +17,77 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One generation, as its head drives it: which rows go into the ring next, which tokens are
- * committed, and when it is over. Pure: time is an argument, results go to the sink.
+ * The head's state machine for one generation: which rows enter the ring next, which tokens are
+ * committed, and when the generation ends. Pure: time is an argument and results go to the sink.
  *
- * <p>Three positions tell the whole state. {@code known} is one past the last committed token,
- * {@code fed} one past the last that was fed into the ring, {@code acked} how many the tail is
- * known to hold; none exceeds {@code known}. While {@code fed < known} chunks go in, a bounded
- * window of them ahead of {@code acked}, so that they chase one another down the stages. When all
- * is fed the generation waits for the one token at {@code known}; any other token is a duplicate.
+ * <p>Three positions describe the state. {@code known} is one past the last committed token, {@code
+ * fed} is one past the last token fed into the ring, and {@code acked} is the number of positions
+ * that the tail has acknowledged; none exceeds {@code known}. While {@code fed < known}, chunks are
+ * fed up to a bounded window ahead of {@code acked}, so that they are pipelined through the stages.
+ * Once everything is fed, the generation waits for the token at {@code known}; any other token is a
+ * duplicate.
  */
 public final class HeadGeneration {
-    /** A generation is not given up before so many trips round the ring could have been made. */
-    private static final int PATIENCE_TRIPS = 8;
+    /** The stall timeout is at least this many estimated round trips through the ring. */
+    private static final int STALL_ROUND_TRIPS = 8;
 
     private final Drafter drafter;
     private final RouteRepair repair;
-    private final RouteMonitor watch;
+    private final RouteMonitor routeMonitor;
     private final Vocabulary vocabulary;
-    private final TextAssembler text;
+    private final TextAssembler assembler;
     private final GenerationSink sink;
     private final int promptLength;
-    private final int heard;
-    private final StopTokens endings;
-    private final int mostTokens;
+    private final int deliveredEnd;
+    private final StopTokens stopTokens;
+    private final int maxTokens;
     private final int chunkRows;
     private final int windowRows;
     private final long stallMillis;
     private final int timeoutFactor;
     private final long startedNanos;
-    private final int startedIn;
-    private final int restMillis;
+    private final int startEpoch;
+    private final int cacheTtlMillis;
 
-    /** Committed, but the sink has not been told yet. */
-    private final Queue<PendingDelta> untold = new ArrayDeque<>();
+    /** Committed but not yet reported to the sink. */
+    private final Queue<PendingDelta> pendingDeltas = new ArrayDeque<>();
 
     private Ticket ticket;
     private int[] tokens;
     private int known;
     private int fed;
 
-    /** What was fed last ended here; drafts that came true since are behind it. */
-    private int fedSurely;
+    /** End of the last chunk without its draft tokens; drafts accepted since then follow it. */
+    private int fedWithoutDrafts;
 
     private int acked;
 
-    /** Positions below were held here when it began; whether they are behind, their stages say. */
-    private int begun;
+    /**
+     * Positions below this were cached here at the start; downstream stages report their own gaps.
+     */
+    private int cachedAtStart;
 
     private int prefilled;
     private int reused;
-    private long movedNanos;
+    private long lastProgressNanos;
     private long firstTokenNanos;
     private long lastTokenNanos;
     private boolean sawToken;
-    private long slowestNanos;
-    private boolean nudged;
+    private long slowestBatchNanos;
+    private boolean retransmitted;
     private boolean leaving;
-    private boolean over;
+    private boolean done;
     private boolean failed;
 
     /**
-     * Sets a generation up.
+     * Creates a generation.
      *
      * @param start what to generate
-     * @param vocabulary says which tokens end a generation
-     * @param chunkRows most positions in one chunk
-     * @param chunksInFlight most chunks that the tail has not acknowledged
-     * @param stallMillis how long it may stand still before it fails
-     * @param timeoutFactor multiplies the stall timeout and those of the route's failure detection
-     * @param nowNanos the time
+     * @param vocabulary identifies end-of-generation tokens
+     * @param chunkRows maximum positions per chunk
+     * @param chunksInFlight maximum chunks that the tail has not acknowledged
+     * @param stallMillis how long the generation may make no progress before it fails
+     * @param timeoutFactor multiplies the stall timeout and the route's failure detection timeouts
      */
     public HeadGeneration(
             GenerationStart start,
@@ -98,101 +100,103 @@ public final class HeadGeneration {
         this.ticket = start.ticket().ticket();
         this.drafter = start.drafter();
         this.repair = new RouteRepair(start.ticket(), timeoutFactor);
-        this.watch = new RouteMonitor(ticket.stages().size(), timeoutFactor, nowNanos);
+        this.routeMonitor = new RouteMonitor(ticket.stages().size(), timeoutFactor, nowNanos);
         this.vocabulary = vocabulary;
-        this.text = start.text();
+        this.assembler = start.assembler();
         this.sink = start.sink();
         this.promptLength = start.prompt().length;
-        this.heard = promptLength + start.heard();
+        this.deliveredEnd = promptLength + start.deliveredTokens();
         this.known = promptLength + start.committed().length;
-        this.endings = StopTokens.of(start, vocabulary);
-        this.tokens = Arrays.copyOf(start.said(), known + 1);
-        this.mostTokens = Math.min(start.maxTokens(), ticket.maxPositions() - promptLength);
+        this.stopTokens = StopTokens.of(start, vocabulary);
+        this.tokens = Arrays.copyOf(start.allTokens(), known + 1);
+        this.maxTokens = Math.min(start.maxTokens(), ticket.maxPositions() - promptLength);
         this.chunkRows = chunkRows;
         this.windowRows = Math.multiplyExact(chunkRows, chunksInFlight);
         this.stallMillis = stallMillis;
         this.timeoutFactor = timeoutFactor;
         this.startedNanos = nowNanos;
-        this.startedIn = ticket.epoch();
-        this.restMillis = start.restMillis();
-        this.movedNanos = nowNanos;
+        this.startEpoch = ticket.epoch();
+        this.cacheTtlMillis = start.cacheTtlMillis();
+        this.lastProgressNanos = nowNanos;
     }
 
     /**
-     * Passes what was committed before through the text and tells the reader what he lacks of it.
-     * Ends the generation at once if that had already ended it.
+     * Replays previously committed tokens through the text assembler and sends the client what it
+     * is missing. Finishes immediately if those tokens already end the generation.
      */
     public void begin() {
-        StringBuilder unseen = new StringBuilder();
+        StringBuilder unsentText = new StringBuilder();
         boolean ended = false;
         int position = promptLength;
         for (; position < known && !ended; position++) {
-            ended = endings.has(position, tokens[position]);
+            ended = stopTokens.stopsAt(position, tokens[position]);
             if (!ended) {
-                unseen.append(text.accept(tokens[position]));
-                ended = text.stopped();
+                unsentText.append(assembler.accept(tokens[position]));
+                ended = assembler.isStopped();
             }
         }
-        int[] unheard = Arrays.copyOfRange(tokens, Math.min(heard, position), position);
-        int first = unheard.length == 0 ? known : heard;
-        boolean full = known - promptLength >= mostTokens;
-        if (ended || full) {
-            end(first, unheard, unseen.toString(), !ended);
-        } else if (unheard.length > 0 || !unseen.isEmpty()) {
-            sink.delta(first, unheard, unseen.toString());
+        int[] unsentTokens = Arrays.copyOfRange(tokens, Math.min(deliveredEnd, position), position);
+        int first = unsentTokens.length == 0 ? known : deliveredEnd;
+        boolean atLimit = known - promptLength >= maxTokens;
+        if (ended || atLimit) {
+            finish(first, unsentTokens, unsentText.toString(), !ended);
+        } else if (unsentTokens.length > 0 || !unsentText.isEmpty()) {
+            sink.onDelta(first, unsentTokens, unsentText.toString());
         }
     }
 
     /**
-     * The next rows for the ring, or null when it has to wait.
+     * Returns the next rows to feed into the ring, or null if the generation must wait.
      *
-     * @param mostDrafts how many drafts may go with the last token
+     * @param maxDrafts maximum draft tokens to send with the last token
      */
-    public @Nullable Chunk next(int mostDrafts, long nowNanos) {
-        if (over || fed >= known || fed - Math.max(acked, begun) >= windowRows) {
+    public @Nullable Chunk nextChunk(int maxDrafts, long nowNanos) {
+        if (done || fed >= known || fed - Math.max(acked, cachedAtStart) >= windowRows) {
             return null;
         }
         int first = fed;
         int[] drafts = new int[0];
         if (known - first > 1) {
-            drafter.forget();
+            drafter.discardDrafts();
         } else {
-            int room = Math.min(mostDrafts, promptLength + mostTokens - known - 1);
-            drafts = drafter.next(tokens, known, room, vocabulary::endsGeneration, nowNanos);
+            int draftLimit = Math.min(maxDrafts, promptLength + maxTokens - known - 1);
+            drafts =
+                    drafter.nextDrafts(
+                            tokens, known, draftLimit, vocabulary::isEndOfGeneration, nowNanos);
             if (drafts == null) {
-                return null; // they are worth waiting for
+                return null; // wait for the pending draft tokens
             }
         }
-        int[] cameTrue = Arrays.copyOfRange(tokens, Math.min(fedSurely, first), first);
+        int[] acceptedDrafts = Arrays.copyOfRange(tokens, Math.min(fedWithoutDrafts, first), first);
         fed = Math.min(known, first + chunkRows);
-        fedSurely = fed;
+        fedWithoutDrafts = fed;
         int[] rows = Arrays.copyOfRange(tokens, first, fed + drafts.length);
         System.arraycopy(drafts, 0, rows, fed - first, drafts.length);
-        return new Chunk(first, rows, fed == known, drafts.length, cameTrue);
+        return new Chunk(first, rows, fed == known, drafts.length, acceptedDrafts);
     }
 
-    /** Drafts that went into the ring. */
+    /** Number of draft tokens sent. */
     public int drafts() {
-        return drafter.drafts();
+        return drafter.sentTotal();
     }
 
-    /** Those of them that came true. */
-    public int draftsRight() {
-        return drafter.right();
+    /** Number of draft tokens accepted. */
+    public int draftsAccepted() {
+        return drafter.acceptedTotal();
     }
 
     /**
-     * Takes a token from the tail. One for a position already committed, or for one that nobody
-     * asked for, is ignored.
+     * Handles a token from the tail. Ignores it if its position is already committed or was not
+     * requested.
      */
-    public void onToken(StageMessage.Token chosen, long nowNanos) {
-        int position = chosen.position();
-        int token = chosen.token();
-        if (over || position != known) {
+    public void onToken(StageMessage.Token sampled, long nowNanos) {
+        int position = sampled.position();
+        int token = sampled.token();
+        if (done || position != known) {
             return;
         }
-        moved(nowNanos);
-        repair.moved();
+        recordProgress(nowNanos);
+        repair.onProgress();
         acked = Math.max(acked, Math.min(position, fed));
         reportPrefill(position);
         if (token < 0 || token >= vocabulary.size()) {
@@ -205,195 +209,200 @@ public final class HeadGeneration {
                     tail);
             return;
         }
-        commit(chosen, nowNanos);
+        commit(sampled, nowNanos);
     }
 
-    /** Whether this is the token that it waits for; a token the vocabulary has. */
-    public boolean awaits(StageMessage.Token chosen) {
-        return !over
+    /** True if this is the expected token and its id is within the vocabulary. */
+    public boolean awaits(StageMessage.Token sampled) {
+        return !done
                 && fed == known
-                && chosen.position() == known
-                && chosen.token() >= 0
-                && chosen.token() < vocabulary.size();
+                && sampled.position() == known
+                && sampled.token() >= 0
+                && sampled.token() < vocabulary.size();
     }
 
-    /** The tail holds this many positions; on a repaired route more than were fed, perhaps. */
+    /**
+     * Records that the tail holds this many positions; after a repair that may exceed {@code fed}.
+     */
     public void onProgress(int position, long nowNanos) {
-        if (over || position > known) {
+        if (done || position > known) {
             return;
         }
-        moved(nowNanos);
+        recordProgress(nowNanos);
         if (position > acked) {
-            repair.moved();
+            repair.onProgress();
             acked = position;
             reportPrefill(position);
         }
     }
 
-    /** No stage can give positions from here on again: they are fed from the tokens once more. */
+    /**
+     * Feeds the tokens again from this position, because no stage can replay their hidden states.
+     */
     public void rewind(int position) {
-        drafter.forget();
+        drafter.discardDrafts();
         fed = Math.min(fed, position);
-        fedSurely = fed;
-        begun = Math.min(begun, position);
+        fedWithoutDrafts = fed;
+        cachedAtStart = Math.min(cachedAtStart, position);
         reused = Math.min(reused, position);
     }
 
-    /** How the route is repaired. */
     public RouteRepair repair() {
         return repair;
     }
 
-    /** How the route is watched. */
-    public RouteMonitor watch() {
-        return watch;
+    public RouteMonitor routeMonitor() {
+        return routeMonitor;
     }
 
     /**
-     * Positions whose rows stay as they are on another route: all but the last, which is fed again
-     * so that its token is chosen.
+     * Number of positions whose rows stay unchanged on a new route: all but the last, which is fed
+     * again so that the tail samples its token.
      */
     public int fixedPositions() {
         return known - 1;
     }
 
-    /** Its tokens so far, for whoever goes on from them. */
-    public PastTurn past() {
+    /** A copy of the tokens so far, for a generation that continues from them. */
+    public PastTurn snapshotTokens() {
         return new PastTurn(Arrays.copyOf(tokens, known));
     }
 
-    /** How long the stages may keep the session after its end; 0: not at all. */
-    public int restMillis() {
-        return restMillis;
+    /** How long stages may cache the session after it ends; 0 disables caching. */
+    public int cacheTtlMillis() {
+        return cacheTtlMillis;
     }
 
-    /** The head's stage has kept this many positions from the turn before, or from another head. */
-    public void begins(int held) {
-        holds(held);
-        begun = fed;
+    /** Starts with this many positions cached from the previous turn or from another head. */
+    public void onCacheHit(int held) {
+        skipHeldPositions(held);
+        cachedAtStart = fed;
         reused = Math.min(fed, promptLength);
     }
 
-    /** The head's stage holds this many positions already: they need not be fed. */
-    public void holds(int held) {
-        drafter.forget();
+    /** Skips the positions that the head's stage already holds. */
+    public void skipHeldPositions(int held) {
+        drafter.discardDrafts();
         fed = Math.min(held, known - 1);
-        fedSurely = fed;
+        fedWithoutDrafts = fed;
     }
 
     /**
-     * The generation goes on along another route.
+     * Continues the generation on a new route.
      *
-     * @param held positions that the head's own stage has kept
+     * @param held positions that the head's own stage still holds
      */
-    public void rerouted(SealedTicket next, int held, long repairNanos, long nowNanos) {
+    public void onRerouted(SealedTicket next, int held, long repairNanos, long nowNanos) {
         ticket = next.ticket();
-        holds(held);
-        watch.rerouted(ticket.stages().size(), nowNanos);
-        waits(nowNanos);
-        sink.rerouted(next, TimeUnit.NANOSECONDS.toMicros(repairNanos));
+        skipHeldPositions(held);
+        routeMonitor.onRerouted(ticket.stages().size(), nowNanos);
+        resetStallTimer(nowNanos);
+        sink.onRerouted(next, TimeUnit.NANOSECONDS.toMicros(repairNanos));
     }
 
-    /** The generation waits for another route: that is no standstill. */
-    public void waits(long nowNanos) {
-        nudged = false;
-        movedNanos = nowNanos;
+    /** Restarts the stall timeout; waiting for a new route does not count as a stall. */
+    public void resetStallTimer(long nowNanos) {
+        retransmitted = false;
+        lastProgressNanos = nowNanos;
     }
 
-    /** The head is about to leave; its reader is told once. */
-    public void leaves() {
-        if (!over && !leaving) {
+    /** Notifies the client, once, that the head is about to leave. */
+    public void onHeadLeaving() {
+        if (!done && !leaving) {
             leaving = true;
-            tell();
-            sink.leaving();
+            flushDeltas();
+            sink.onHeadLeaving();
         }
     }
 
-    /** Ends the generation because no other route is found. */
-    public void giveUp(Problem problem, String workerId, boolean noSpare) {
-        if (noSpare && !over) {
+    /** Fails the generation because no other route was found. */
+    public void giveUp(Problem problem, String workerId, boolean noSpareRoute) {
+        if (noSpareRoute && !done) {
             cancel();
-            tell();
-            sink.noSpare(problem, workerId);
+            flushDeltas();
+            sink.onNoSpareRoute(problem, workerId);
         } else {
             fail(problem, workerId);
         }
     }
 
     /**
-     * Looks after a generation that stands still. Half way to its deadline the rows that nobody has
-     * acknowledged are fed once more: if they were lost in a stage, its gap shows and is filled. At
-     * the deadline it fails.
+     * Detects a stall. Halfway to the timeout, unacknowledged rows are retransmitted: if a stage
+     * lost them, it detects the gap and has it filled. At the timeout the generation fails.
      */
     public void checkStall(long nowNanos) {
-        long stoodMillis = TimeUnit.NANOSECONDS.toMillis(nowNanos - movedNanos);
-        long patienceMillis = patienceMillis();
-        if (over || stoodMillis < patienceMillis / 2) {
+        long stalledMillis = TimeUnit.NANOSECONDS.toMillis(nowNanos - lastProgressNanos);
+        long stallTimeoutMillis = stallTimeoutMillis();
+        if (done || stalledMillis < stallTimeoutMillis / 2) {
             return;
         }
-        if (stoodMillis >= patienceMillis) {
-            failStalled(stoodMillis);
-        } else if (!nudged) {
-            nudged = true;
-            nudge();
+        if (stalledMillis >= stallTimeoutMillis) {
+            failStalled(stalledMillis);
+        } else if (!retransmitted) {
+            retransmitted = true;
+            retransmit();
         }
     }
 
-    /** Feeds the rows that nobody has acknowledged once more: if they were lost, the gap shows. */
-    public void nudge() {
+    /** Feeds unacknowledged rows again, so that a stage that lost them detects the gap. */
+    public void retransmit() {
         rewind(Math.min(acked, known - 1));
     }
 
-    /** The head's own stage has computed rows of the generation, in a batch that took so long. */
-    public void computed(long batchNanos) {
-        slowestNanos = Math.max(slowestNanos, batchNanos);
+    /**
+     * Records the duration of a batch in which the head's stage computed rows of this generation.
+     */
+    public void onBatchComputed(long batchNanos) {
+        slowestBatchNanos = Math.max(slowestBatchNanos, batchNanos);
     }
 
-    /** Ends the generation without success. */
+    /** Fails the generation and notifies the sink. */
     public void fail(Problem problem, String workerId) {
-        if (!over) {
+        if (!done) {
             cancel();
-            tell();
-            sink.failed(problem, workerId);
+            flushDeltas();
+            sink.onFailed(problem, workerId);
         }
     }
 
-    /** Whether the route is repaired after this failure of a stage, or the generation fails. */
-    public boolean repairs(Problem problem) {
-        boolean fresh = ticket.epoch() == startedIn && !sawToken && acked == 0;
-        boolean full = problem.kind() == Problem.Kind.OVERLOADED;
-        // Where nothing is lost yet, the coordinator draws another route, or tells the caller.
-        return problem.kind().retryable() && !(fresh && full);
+    /**
+     * True if this stage failure should trigger a route repair instead of failing the generation.
+     */
+    public boolean shouldRepair(Problem problem) {
+        boolean fresh = ticket.epoch() == startEpoch && !sawToken && acked == 0;
+        boolean overloaded = problem.kind() == Problem.Kind.OVERLOADED;
+        // With no progress to lose, the coordinator selects another route or reports the overload.
+        return problem.kind().retryable() && !(fresh && overloaded);
     }
 
-    /** The epoch in which it was started here. */
-    public int startedIn() {
-        return startedIn;
+    /** The epoch in which the generation started on this head. */
+    public int startEpoch() {
+        return startEpoch;
     }
 
-    /** Whether it has ended without success. */
-    public boolean failed() {
+    /** True if the generation failed or was cancelled. */
+    public boolean hasFailed() {
         return failed;
     }
 
-    /** Ends the generation without a word. */
+    /** Ends the generation without notifying the sink. */
     public void cancel() {
-        over = true;
+        done = true;
         failed = true;
         drafter.close();
     }
 
-    /** Whether it has ended, in whatever way. */
-    public boolean over() {
-        return over;
+    /** True if the generation has finished, failed or been cancelled. */
+    public boolean isDone() {
+        return done;
     }
 
-    /** Whether the prompt is through and tokens come one by one. */
-    public boolean decoding() {
-        return !over && known - acked <= 1;
+    /** True if prefill is complete and tokens are being decoded one at a time. */
+    public boolean isDecoding() {
+        return !done && known - acked <= 1;
     }
 
-    private void failStalled(long stoodMillis) {
+    private void failStalled(long stalledMillis) {
         String route =
                 ticket.stages().stream()
                         .map(RouteStage::workerId)
@@ -402,63 +411,66 @@ public final class HeadGeneration {
                 Problem.of(
                         Problem.Kind.WORKER_LOST,
                         "No token came through %s for %d ms. Try again: another route may be free."
-                                .formatted(route, stoodMillis)),
+                                .formatted(route, stalledMillis)),
                 "");
     }
 
-    /** On slow machines a chunk's trip takes long though nothing is wrong. */
-    private long patienceMillis() {
-        long tripMillis = TimeUnit.NANOSECONDS.toMillis(slowestNanos) * ticket.stages().size();
-        return timeoutFactor * Math.max(stallMillis, PATIENCE_TRIPS * tripMillis);
+    /** Scales with batch time, because a healthy round trip takes long on slow machines. */
+    private long stallTimeoutMillis() {
+        long roundTripMillis =
+                TimeUnit.NANOSECONDS.toMillis(slowestBatchNanos) * ticket.stages().size();
+        return timeoutFactor * Math.max(stallMillis, STALL_ROUND_TRIPS * roundTripMillis);
     }
 
-    private void commit(StageMessage.Token chosen, long nowNanos) {
-        int position = chosen.position();
-        int token = chosen.token();
+    private void commit(StageMessage.Token sampled, long nowNanos) {
+        int position = sampled.position();
+        int token = sampled.token();
         boolean first = !sawToken;
         sawToken = true;
         firstTokenNanos = first ? nowNanos : firstTokenNanos;
         lastTokenNanos = nowNanos;
         append(token);
-        if (drafter.came(position, token, chosen.computedMicros(), nowNanos) && fed == position) {
+        if (drafter.onToken(position, token, sampled.computedMicros(), nowNanos)
+                && fed == position) {
             fed = known;
         }
-        if (!chosen.embedding().isEmpty()) {
-            sink.embedding(chosen.embedding());
+        if (!sampled.embedding().isEmpty()) {
+            sink.onEmbedding(sampled.embedding());
         }
-        int[] one = {token};
-        if (endings.has(position, token)) {
-            end(position, one, "", false);
+        int[] tokenArray = {token};
+        if (stopTokens.stopsAt(position, token)) {
+            finish(position, tokenArray, "", false);
             return;
         }
-        String shown = text.accept(token);
-        boolean full = known - promptLength >= mostTokens;
-        if (text.stopped() || full) {
-            tell();
-            sink.chances(chosen.chances());
-            end(position, one, shown, !text.stopped());
+        String visibleText = assembler.accept(token);
+        boolean atLimit = known - promptLength >= maxTokens;
+        if (assembler.isStopped() || atLimit) {
+            flushDeltas();
+            sink.onLogprobs(sampled.logprobs());
+            finish(position, tokenArray, visibleText, !assembler.isStopped());
         } else {
-            untold.add(new PendingDelta(position, one, shown, chosen.chances()));
+            pendingDeltas.add(
+                    new PendingDelta(position, tokenArray, visibleText, sampled.logprobs()));
             if (first) {
-                tell(); // the reader has waited long enough
+                flushDeltas(); // minimize the time to first token
             }
         }
     }
 
     /**
-     * Tells the sink what was committed. Done when the next rows are on their way: while the reader
-     * is told, the ring computes.
+     * Reports committed tokens to the sink. Called after the next rows are sent, so that the ring
+     * computes while the client is notified.
      */
-    public void tell() {
-        for (PendingDelta next = untold.poll(); next != null; next = untold.poll()) {
-            sink.chances(next.chances);
-            sink.delta(next.position, next.tokens, next.text);
+    public void flushDeltas() {
+        for (PendingDelta next = pendingDeltas.poll(); next != null; next = pendingDeltas.poll()) {
+            sink.onLogprobs(next.logprobs);
+            sink.onDelta(next.position, next.tokens, next.text);
         }
     }
 
-    @SuppressWarnings("ArrayRecordComponent") // made here, handed to the sink, never compared
+    @SuppressWarnings("ArrayRecordComponent") // created here, passed to the sink, never compared
     private record PendingDelta(
-            int position, int[] tokens, String text, List<TokenLogprob> chances) {}
+            int position, int[] tokens, String text, List<TokenLogprob> logprobs) {}
 
     private void append(int token) {
         if (known == tokens.length) {
@@ -467,39 +479,40 @@ public final class HeadGeneration {
         tokens[known++] = token;
     }
 
-    private void end(int position, int[] last, String shown, boolean length) {
-        over = true;
+    private void finish(int position, int[] last, String visibleText, boolean lengthLimited) {
+        done = true;
         drafter.close();
-        tell();
-        String all = text.stopped() ? shown : shown + text.finish();
-        if (last.length > 0 || !all.isEmpty()) {
-            sink.delta(position, last, all);
+        flushDeltas();
+        String finalText = assembler.isStopped() ? visibleText : visibleText + assembler.finish();
+        if (last.length > 0 || !finalText.isEmpty()) {
+            sink.onDelta(position, last, finalText);
         }
-        long first = sawToken ? TimeUnit.NANOSECONDS.toMicros(firstTokenNanos - startedNanos) : 0;
-        long decode = TimeUnit.NANOSECONDS.toMicros(lastTokenNanos - firstTokenNanos);
-        sink.finished(
+        long firstTokenMicros =
+                sawToken ? TimeUnit.NANOSECONDS.toMicros(firstTokenNanos - startedNanos) : 0;
+        long decodeMicros = TimeUnit.NANOSECONDS.toMicros(lastTokenNanos - firstTokenNanos);
+        sink.onFinished(
                 new GenerationEnd(
-                        length,
+                        lengthLimited,
                         promptLength,
                         known - promptLength,
-                        first,
-                        decode,
+                        firstTokenMicros,
+                        decodeMicros,
                         reused,
-                        drafter.drafts(),
-                        drafter.right(),
-                        text.stop()));
+                        drafter.sentTotal(),
+                        drafter.acceptedTotal(),
+                        assembler.matchedStop()));
     }
 
     private void reportPrefill(int position) {
         int positions = Math.min(position, promptLength);
         if (positions > prefilled) {
             prefilled = positions;
-            sink.prefilled(positions);
+            sink.onPrefill(positions);
         }
     }
 
-    private void moved(long nowNanos) {
-        watch.moved(nowNanos);
-        waits(nowNanos);
+    private void recordProgress(long nowNanos) {
+        routeMonitor.onProgress(nowNanos);
+        resetStallTimer(nowNanos);
     }
 }

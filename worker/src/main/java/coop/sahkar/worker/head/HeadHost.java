@@ -5,27 +5,27 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.worker.engine.Vocabulary;
 import java.util.Optional;
 
-/** What whoever hosts this worker's shards offers to the head service. Safe for many threads. */
+/** Gives the head service access to this worker's loaded head shards. Thread-safe. */
 public interface HeadHost {
-    /** The head with these blocks of the model, if this worker serves it now. */
+    /** Returns the model's head for this span, if this worker currently serves it. */
     Optional<HeadModel> find(String modelId, Span span);
 
-    /** One model's head at work. */
+    /** A running head stage of one model. */
     interface HeadModel {
         Vocabulary vocabulary();
 
         ChatTemplate chatTemplate();
 
-        /** Longest context, in positions, that this head takes. */
+        /** The maximum context length of this head, in positions. */
         int contextLength();
 
-        /** Hands a generation to the engine; false when its mailbox is full. */
+        /** Submits a generation to the engine; false if its mailbox is full. */
         boolean start(GenerationStart start);
 
         /**
-         * Gives a generation up and frees its KV in all stages.
+         * Cancels a generation and frees its KV in all stages.
          *
-         * @param epoch in which it was started here
+         * @param epoch the epoch in which it started on this head
          */
         void cancel(SessionId session, int epoch);
     }

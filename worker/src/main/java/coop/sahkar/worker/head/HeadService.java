@@ -28,27 +28,27 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * The gRPC service through which coordinators run generations from this worker's heads. Runs on
- * threads that may wait: rendering and tokenizing take time.
+ * The gRPC service through which coordinators run generations on this worker's heads. Runs on
+ * threads that may block, because rendering and tokenizing take time.
  */
 public final class HeadService extends HeadGrpc.HeadImplBase {
-    /** The year 9999 ends; formats of dates go no further. */
-    private static final long MOST_MILLIS = 253_402_300_799_000L;
+    /** The end of the year 9999, the limit of date formats. */
+    private static final long MAX_TIMESTAMP_MILLIS = 253_402_300_799_000L;
 
-    /** No generation goes on for longer without its gateway. */
-    private static final int MOST_ORPHAN_MILLIS = 30_000;
+    /** Upper bound on how long a generation continues without its gateway. */
+    private static final int MAX_ORPHAN_MILLIS = 30_000;
 
     private final HeadHost host;
     private final SessionDirectory directory;
     private final String workerId;
     private final Time time;
-    private final TokenizerService tokens;
+    private final TokenizerService tokenizer;
 
     public HeadService(String workerId, HeadHost host, SessionDirectory directory, Time time) {
         this.workerId = workerId;
         this.host = host;
         this.directory = directory;
-        this.tokens = new TokenizerService(host, directory);
+        this.tokenizer = new TokenizerService(host, directory);
         this.time = time;
     }
 
@@ -56,8 +56,8 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     public void run(RunRequest request, StreamObserver<GenerationEvent> observer) {
         var call = (ServerCallStreamObserver<GenerationEvent>) observer;
         switch (directory.admitHead(request.getTicket())) {
-            case SessionDirectory.Invalid(Problem problem) -> refuse(call, problem);
-            case SessionDirectory.Denied(_, Problem problem) -> refuse(call, problem);
+            case SessionDirectory.Invalid(Problem problem) -> reject(call, problem);
+            case SessionDirectory.Denied(_, Problem problem) -> reject(call, problem);
             case SessionDirectory.Admitted(SealedTicket sealed) -> run(request, sealed, call);
         }
     }
@@ -68,35 +68,36 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             ServerCallStreamObserver<GenerationEvent> call) {
         Ticket ticket = sealed.ticket();
         AtomicInteger epoch = new AtomicInteger(ticket.epoch());
-        Runnable forget = () -> directory.forget(ticket.session(), epoch.get());
+        Runnable unregister = () -> directory.remove(ticket.session(), epoch.get());
         Optional<HeadHost.HeadModel> model = host.find(ticket.modelId(), ticket.head().span());
         if (model.isEmpty()) {
-            forget.run();
-            refuse(call, notHere(ticket));
+            unregister.run();
+            reject(call, spanNotServed(ticket));
             return;
         }
-        LocalDateTime now = date(askedAtMillis(request));
+        LocalDateTime now = date(requestTimeMillis(request));
         try {
-            PreparedRequest order = PreparedRequest.of(request, ticket, model.get(), now);
+            PreparedRequest prepared = PreparedRequest.of(request, ticket, model.get(), now);
             GenerationEventStream events =
-                    new GenerationEventStream(call, model.get().vocabulary()::piece, epoch, forget);
+                    new GenerationEventStream(
+                            call, model.get().vocabulary()::piece, epoch, unregister);
             call.setOnCancelHandler(() ->
-                    later(
+                    schedule(
                             orphanMillis(request),
                             () -> {
                                 model.get().cancel(ticket.session(), ticket.epoch());
-                                forget.run();
+                                unregister.run();
                             }));
-            start(request, order, sealed, model.get(), events, call);
+            start(request, prepared, sealed, model.get(), events, call);
         } catch (PreparedRequest.Rejected e) {
-            forget.run();
-            refuse(call, e.problem());
+            unregister.run();
+            reject(call, e.problem());
         }
     }
 
     private void start(
             RunRequest request,
-            PreparedRequest order,
+            PreparedRequest prepared,
             SealedTicket sealed,
             HeadHost.HeadModel model,
             GenerationEventStream events,
@@ -104,145 +105,148 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         SessionId session = sealed.ticket().session();
         int epoch = sealed.ticket().epoch();
         call.setOnReadyHandler(events::drain);
-        call.onNext(started(request, order, sealed.ticket(), model));
+        call.onNext(startedEvent(request, prepared, sealed.ticket(), model));
         var text =
                 new TextAssembler(
-                        spelling(request, order, model),
-                        order.stops(),
+                        detokenizer(request, prepared, model),
+                        prepared.stops(),
                         request.getDeliveredBytes());
         GenerationStart generation =
                 new GenerationStart(
                         sealed,
-                        order.sampling(),
-                        order.prompt(),
-                        order.committed(),
-                        order.committed().length,
-                        order.maxTokens(),
+                        prepared.sampling(),
+                        prepared.prompt(),
+                        prepared.committed(),
+                        prepared.committed().length,
+                        prepared.maxTokens(),
                         text,
                         events,
                         turn(request, epoch),
                         Math.max(0, request.getRestMillis()),
-                        order.drafter());
+                        prepared.drafter());
         if (!model.start(generation)) {
-            events.failed(full(), workerId);
+            events.onFailed(overloaded(), workerId);
         } else if (call.isCancelled() && orphanMillis(request) == 0) {
-            model.cancel(session, epoch); // the caller hung up before there was anything to cancel
+            model.cancel(
+                    session, epoch); // the caller disconnected before there was anything to cancel
         }
     }
 
-    /** Nonsense is taken for a turn that begins now: nothing is kept of what others hold then. */
+    /**
+     * Clamps the turn to [1, epoch]. A turn that starts now reuses nothing that other stages hold.
+     */
     private static int turn(RunRequest request, int epoch) {
         int turn = Math.max(1, request.getTurn());
         return Math.min(turn, epoch);
     }
 
-    /** Every head of a session makes the same prompt, whatever its own clock says. */
-    private long askedAtMillis(RunRequest request) {
-        long asked = request.getAskedAtMillis();
-        return asked > 0 && asked < MOST_MILLIS ? asked : time.unixMillis();
+    /** Prefers the request's timestamp, so that every head of a session renders the same prompt. */
+    private long requestTimeMillis(RunRequest request) {
+        long requested = request.getAskedAtMillis();
+        return requested > 0 && requested < MAX_TIMESTAMP_MILLIS ? requested : time.unixMillis();
     }
 
-    /** How long the generation goes on when its gateway is lost. */
+    /** How long the generation continues after its gateway is lost. */
     private long orphanMillis(RunRequest request) {
-        return Math.clamp(request.getOrphanMillis(), 0, time.stretch(MOST_ORPHAN_MILLIS));
+        return Math.clamp(request.getOrphanMillis(), 0, time.stretch(MAX_ORPHAN_MILLIS));
     }
 
-    private void later(long millis, Runnable what) {
+    private void schedule(long millis, Runnable task) {
         if (millis == 0) {
-            what.run();
+            task.run();
         } else {
-            var _ = time.timer().schedule(what, millis, TimeUnit.MILLISECONDS);
+            var _ = time.timer().schedule(task, millis, TimeUnit.MILLISECONDS);
         }
     }
 
-    /** Whoever has the ticket may end its generation, also when the ticket has expired. */
+    /** Any holder of the ticket may stop its generation, even after the ticket has expired. */
     @Override
-    public void stop(StopRequest request, StreamObserver<StopReply> answer) {
-        switch (directory.namedHead(request.getTicket())) {
+    public void stop(StopRequest request, StreamObserver<StopReply> observer) {
+        switch (directory.verifyHead(request.getTicket())) {
             case SessionDirectory.Admitted(SealedTicket sealed) -> stop(sealed.ticket());
             case SessionDirectory.Denied(SealedTicket sealed, Problem _) -> stop(sealed.ticket());
             case SessionDirectory.Invalid(Problem _) -> {}
         }
-        answer.onNext(StopReply.getDefaultInstance());
-        answer.onCompleted();
+        observer.onNext(StopReply.getDefaultInstance());
+        observer.onCompleted();
     }
 
     private void stop(Ticket ticket) {
         host.find(ticket.modelId(), ticket.head().span())
                 .ifPresent(model -> model.cancel(ticket.session(), ticket.epoch()));
-        directory.forget(ticket.session(), ticket.epoch());
+        directory.remove(ticket.session(), ticket.epoch());
     }
 
     @Override
-    public void probe(HeadProbe request, StreamObserver<HeadProbeAnswer> answer) {
-        answer.onNext(HeadProbeAnswer.getDefaultInstance());
-        answer.onCompleted();
+    public void probe(HeadProbe request, StreamObserver<HeadProbeAnswer> observer) {
+        observer.onNext(HeadProbeAnswer.getDefaultInstance());
+        observer.onCompleted();
     }
 
     @Override
-    public void tokenize(TokenizeRequest request, StreamObserver<TokenizeReply> answer) {
-        answer.onNext(tokens.tokenize(request, date(time.unixMillis())));
-        answer.onCompleted();
+    public void tokenize(TokenizeRequest request, StreamObserver<TokenizeReply> observer) {
+        observer.onNext(tokenizer.tokenize(request, date(time.unixMillis())));
+        observer.onCompleted();
     }
 
     @Override
-    public void detokenize(DetokenizeRequest request, StreamObserver<DetokenizeReply> answer) {
-        answer.onNext(tokens.detokenize(request));
-        answer.onCompleted();
+    public void detokenize(DetokenizeRequest request, StreamObserver<DetokenizeReply> observer) {
+        observer.onNext(tokenizer.detokenize(request));
+        observer.onCompleted();
     }
 
     private static LocalDateTime date(long millis) {
         return LocalDateTime.ofEpochSecond(millis / 1000, 0, ZoneOffset.UTC);
     }
 
-    /** What tokens stand for: in chats also those that thoughts and calls are told apart by. */
-    private static Detokenizer spelling(
-            RunRequest request, PreparedRequest order, HeadHost.HeadModel model) {
+    /** For chats, the detokenizer also emits the markers that delimit reasoning and tool calls. */
+    private static Detokenizer detokenizer(
+            RunRequest request, PreparedRequest prepared, HeadHost.HeadModel model) {
         return request.getRequest().hasChat()
                 ? ChatDetokenizers.of(
                         model.chatTemplate(),
                         model.vocabulary(),
                         Conversation.tools(request.getRequest().getChat()),
-                        order.prompt())
+                        prepared.prompt())
                 : model.vocabulary()::piece;
     }
 
-    private static GenerationEvent started(
-            RunRequest request, PreparedRequest order, Ticket ticket, HeadHost.HeadModel model) {
+    private static GenerationEvent startedEvent(
+            RunRequest request, PreparedRequest prepared, Ticket ticket, HeadHost.HeadModel model) {
         ChatTemplate template = model.chatTemplate();
         Started.Builder started =
                 Started.newBuilder()
                         .setRequestId(request.getRequest().getRequestId())
                         .setModelId(ticket.modelId())
-                        .setPromptTokens(order.prompt().length)
-                        .setHistoryRewritten(order.historyRewritten())
+                        .setPromptTokens(prepared.prompt().length)
+                        .setHistoryRewritten(prepared.historyRewritten())
                         .addAllRoute(ticket.stages().stream().map(Wire::toWire).toList());
         if (request.getRequest().getChat().getToolsCount() > 0) {
             started.setCallSyntax(template.callSyntax().toWire());
         }
-        if (PreparedRequest.mayThink(request.getRequest())) {
+        if (PreparedRequest.allowsReasoning(request.getRequest())) {
             ReasoningTags.of(template, model.vocabulary())
-                    .map(tags -> tags.behind(order.prompt(), model.vocabulary()))
+                    .map(tags -> tags.toWire(prepared.prompt(), model.vocabulary()))
                     .ifPresent(started::setThoughts);
         }
         return GenerationEvent.newBuilder().setStarted(started).build();
     }
 
-    private void refuse(ServerCallStreamObserver<GenerationEvent> call, Problem problem) {
+    private void reject(ServerCallStreamObserver<GenerationEvent> call, Problem problem) {
         GenerationEventStream events =
                 new GenerationEventStream(call, _ -> new byte[0], new AtomicInteger(), () -> {});
         call.setOnReadyHandler(events::drain);
-        events.failed(problem, "");
+        events.onFailed(problem, "");
     }
 
-    private Problem notHere(Ticket ticket) {
+    private Problem spanNotServed(Ticket ticket) {
         return Problem.of(
                 Problem.Kind.MODEL_INCOMPLETE,
                 "Worker %s does not serve blocks %s of model %s now; ask for a new route."
                         .formatted(workerId, ticket.head().span(), ticket.modelId()));
     }
 
-    private Problem full() {
+    private Problem overloaded() {
         return Problem.of(
                 Problem.Kind.OVERLOADED,
                 "Worker %s has more to do than it takes; try again later.".formatted(workerId));

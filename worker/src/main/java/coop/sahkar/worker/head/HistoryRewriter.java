@@ -23,13 +23,13 @@ final class HistoryRewriter {
     /** The least invasive first. The last writes tool calls and results as plain text. */
     private static final List<UnaryOperator<List<ChatTurn>>> REWRITES =
             List.of(
-                    MergedTurns::joined,
+                    MergedTurns::merge,
                     MergedTurns::withoutSystem,
                     SequentialToolCalls::of,
                     AlternatingTurns::of,
                     turns -> SequentialToolCalls.of(AlternatingTurns.of(turns)),
                     turns -> MergedTurns.withoutSystem(AlternatingTurns.of(turns)),
-                    HistoryRewriter::plain);
+                    HistoryRewriter::asPlainText);
 
     private static final String FIRST = "probe_of_first";
     private static final String SECOND = "probe_of_second";
@@ -57,34 +57,36 @@ final class HistoryRewriter {
                                     new ChatTurn("assistant", "a"),
                                     new ChatTurn("system", SECOND),
                                     new ChatTurn("user", "v")),
-                            MergedTurns::joined),
+                            MergedTurns::merge),
                     new Hazard(
                             turns -> isSystem(turns.getFirst()),
                             List.of(new ChatTurn("system", FIRST), USER),
                             turns -> MergedTurns.withoutSystem(AlternatingTurns.of(turns))),
                     new Hazard(
                             HistoryRewriter::beginsWithCall,
-                            List.of(calling(FIRST), result("0"), USER),
+                            List.of(toolCallTurn(FIRST), toolResultTurn("0"), USER),
                             AlternatingTurns::of),
                     new Hazard(
                             turns -> turns.stream().anyMatch(turn -> turn.calls().size() > 1),
                             List.of(
                                     new ChatTurn("user", "u"),
-                                    calling(FIRST, SECOND),
-                                    result("0"),
-                                    result("1")),
+                                    toolCallTurn(FIRST, SECOND),
+                                    toolResultTurn("0"),
+                                    toolResultTurn("1")),
                             SequentialToolCalls::of));
 
     private final Function<List<ChatTurn>, Rendering> template;
 
     /**
+     * Creates a rewriter.
+     *
      * @param template renders exactly the given turns, with the request's tools and variables
      */
     HistoryRewriter(Function<List<ChatTurn>, Rendering> template) {
         this.template = template;
     }
 
-    private static ChatTurn calling(String... values) {
+    private static ChatTurn toolCallTurn(String... values) {
         List<ChatTurn.Call> calls = new ArrayList<>();
         for (String value : values) {
             calls.add(
@@ -94,7 +96,7 @@ final class HistoryRewriter {
         return new ChatTurn("assistant", "", calls, "");
     }
 
-    private static ChatTurn result(String callId) {
+    private static ChatTurn toolResultTurn(String callId) {
         return new ChatTurn("tool", "r", List.of(), callId);
     }
 
@@ -106,12 +108,12 @@ final class HistoryRewriter {
         return turns.stream()
                 .filter(turn -> !isSystem(turn))
                 .limit(1)
-                .anyMatch(ChatTurn::callsOrAnswers);
+                .anyMatch(ChatTurn::isToolCallOrResult);
     }
 
-    private static List<ChatTurn> plain(List<ChatTurn> turns) {
+    private static List<ChatTurn> asPlainText(List<ChatTurn> turns) {
         return MergedTurns.withoutSystem(
-                AlternatingTurns.of(PlainTextTools.spoken(turns, List.of())));
+                AlternatingTurns.of(PlainTextTools.rewrite(turns, List.of())));
     }
 
     /** The first form that renders, or the template's error for the original conversation. */
@@ -153,12 +155,12 @@ final class HistoryRewriter {
     }
 
     /** Bisects for the earliest user message from which the rest renders. */
-    private Rendering longestSuffix(List<ChatTurn> turns, Rendering otherwise) {
+    private Rendering longestSuffix(List<ChatTurn> turns, Rendering fallback) {
         int[] starts =
                 IntStream.range(1, turns.size())
                         .filter(i -> turns.get(i).role().equals("user"))
                         .toArray();
-        Rendering best = otherwise;
+        Rendering best = fallback;
         int low = 0;
         int high = starts.length;
         while (low < high) {
@@ -170,7 +172,7 @@ final class HistoryRewriter {
                             .toList();
             Rendering rendering = template.apply(AlternatingTurns.of(suffix));
             if (mayRetry(rendering)) {
-                rendering = template.apply(plain(suffix));
+                rendering = template.apply(asPlainText(suffix));
             }
             if (rendering instanceof Rendered) {
                 best = rendering;

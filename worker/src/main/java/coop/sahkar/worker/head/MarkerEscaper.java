@@ -47,23 +47,23 @@ final class MarkerEscaper {
     }
 
     /** Escapes the markers in a message. Call ids never reach the prompt. */
-    ChatTurn marked(ChatTurn turn) {
+    ChatTurn escapeMarkers(ChatTurn turn) {
         return new ChatTurn(
                 turn.role(),
                 turn.role().equals("assistant")
                         ? escapeAssistant(turn.content())
                         : escape(turn.content()),
-                turn.calls().stream().map(this::marked).toList(),
+                turn.calls().stream().map(this::escapeMarkers).toList(),
                 turn.callId(),
-                escape(turn.thought()));
+                escape(turn.reasoning()));
     }
 
-    private ChatTurn.Call marked(ChatTurn.Call call) {
+    private ChatTurn.Call escapeMarkers(ChatTurn.Call call) {
         return new ChatTurn.Call(call.id(), escape(call.name()), escapeJson(call.arguments()));
     }
 
     /** Escapes the markers in tool definitions. */
-    List<Tool> marked(List<Tool> tools) {
+    List<Tool> escapeMarkers(List<Tool> tools) {
         return tools.stream()
                 .map(tool ->
                         new Tool(
@@ -74,7 +74,7 @@ final class MarkerEscaper {
     }
 
     /** Escapes the markers in the keys and values of a JSON object, such as template variables. */
-    Map<String, Object> marked(Map<?, ?> object) {
+    Map<String, Object> escapeMarkers(Map<?, ?> object) {
         Map<String, Object> escaped = new LinkedHashMap<>();
         object.forEach((key, value) -> escaped.put(escape(key.toString()), escapeValue(value)));
         return escaped;
@@ -100,12 +100,12 @@ final class MarkerEscaper {
                 + escape(content.substring(end + tags.end().length()));
     }
 
-    /** Templates get JSON parsed, so markers that are written with JSON escapes count too. */
+    /** Templates receive parsed JSON, so markers that are written with JSON escapes count too. */
     private String escapeJson(String json) {
-        if (TemplateValues.parsed(json) instanceof Map<?, ?> object) {
-            Map<String, Object> escaped = marked(object);
+        if (TemplateValues.parse(json) instanceof Map<?, ?> object) {
+            Map<String, Object> escaped = escapeMarkers(object);
             if (!escaped.equals(object)) {
-                return TemplateValues.reserialized(escaped);
+                return TemplateValues.reserialize(escaped);
             }
         }
         return escape(json);
@@ -114,7 +114,7 @@ final class MarkerEscaper {
     private @Nullable Object escapeValue(@Nullable Object value) {
         return switch (value) {
             case String text -> escape(text);
-            case Map<?, ?> object -> marked(object);
+            case Map<?, ?> object -> escapeMarkers(object);
             case List<?> array -> {
                 List<@Nullable Object> escaped = new ArrayList<>();
                 array.forEach(item -> escaped.add(escapeValue(item)));
@@ -124,17 +124,17 @@ final class MarkerEscaper {
         };
     }
 
-    private String escape(String typed) {
+    private String escape(String input) {
         String text =
-                typed.replace(SEPARATOR, "\uFFFD")
+                input.replace(SEPARATOR, "\uFFFD")
                         .replace(ESCAPED_SEPARATOR, "\\ufdd" + SEPARATOR + "0");
         BitSet splits = new BitSet();
         markers.find(text, (marker, start) -> splits.set(start + splitIndex(marker.text())));
         StringBuilder escaped = new StringBuilder();
         int from = 0;
-        for (int at = splits.nextSetBit(0); at >= 0; at = splits.nextSetBit(at + 1)) {
-            escaped.append(text, from, at).append(SEPARATOR);
-            from = at;
+        for (int split = splits.nextSetBit(0); split >= 0; split = splits.nextSetBit(split + 1)) {
+            escaped.append(text, from, split).append(SEPARATOR);
+            from = split;
         }
         return escaped.append(text, from, text.length()).toString();
     }
@@ -150,7 +150,7 @@ final class MarkerEscaper {
     }
 
     /** Removes the separators from a rendered prompt. */
-    static String plain(String prompt) {
+    static String stripSeparators(String prompt) {
         return SEPARATORS.matcher(prompt).replaceAll("");
     }
 

@@ -5,51 +5,55 @@ import java.util.Comparator;
 import java.util.List;
 
 /**
- * Conversations said in fewer turns, for templates that refuse two messages in a row from the same
- * side, or a system's. Nothing is left out.
+ * Merges messages, for templates that reject consecutive messages with the same role, or system
+ * messages. No content is dropped.
  */
 final class MergedTurns {
-    private static final String BETWEEN = "\n\n";
+    private static final String SEPARATOR = "\n\n";
 
     private MergedTurns() {}
 
-    /** The system's messages in one at the beginning, and neighbours of one role in one. */
-    static List<ChatTurn> joined(List<ChatTurn> turns) {
+    /** Merges all system messages into a leading one, and adjacent messages with the same role. */
+    static List<ChatTurn> merge(List<ChatTurn> turns) {
         List<ChatTurn> ordered =
-                turns.stream().sorted(Comparator.comparing(turn -> !system(turn))).toList();
-        List<ChatTurn> joined = new ArrayList<>();
+                turns.stream().sorted(Comparator.comparing(turn -> !isSystem(turn))).toList();
+        List<ChatTurn> merged = new ArrayList<>();
         int start = 0;
         for (int end = 1; end <= ordered.size(); end++) {
-            if (end == ordered.size() || !mayJoin(ordered.get(end - 1), ordered.get(end))) {
-                joined.add(join(ordered.subList(start, end)));
+            if (end == ordered.size() || !canMerge(ordered.get(end - 1), ordered.get(end))) {
+                merged.add(concatenate(ordered.subList(start, end)));
                 start = end;
             }
         }
-        return joined;
+        return merged;
     }
 
-    /** The same, with what the system says at the beginning of what the user says first. */
+    /** Merges messages, then prepends the system message to the first user message. */
     static List<ChatTurn> withoutSystem(List<ChatTurn> turns) {
-        List<ChatTurn> joined = joined(turns);
-        if (joined.size() > 1 && system(joined.getFirst()) && joined.get(1).role().equals("user")) {
-            String said = joined.removeFirst().content();
-            ChatTurn user = joined.removeFirst();
-            joined.addFirst(new ChatTurn("user", said + BETWEEN + user.content()));
+        List<ChatTurn> merged = merge(turns);
+        if (merged.size() > 1
+                && isSystem(merged.getFirst())
+                && merged.get(1).role().equals("user")) {
+            String systemText = merged.removeFirst().content();
+            ChatTurn user = merged.removeFirst();
+            merged.addFirst(new ChatTurn("user", systemText + SEPARATOR + user.content()));
         }
-        return joined;
+        return merged;
     }
 
-    private static boolean system(ChatTurn turn) {
+    private static boolean isSystem(ChatTurn turn) {
         return turn.role().equals("system");
     }
 
-    private static boolean mayJoin(ChatTurn one, ChatTurn next) {
-        return one.role().equals(next.role()) && !one.callsOrAnswers() && !next.callsOrAnswers();
+    private static boolean canMerge(ChatTurn previous, ChatTurn next) {
+        return previous.role().equals(next.role())
+                && !previous.isToolCallOrResult()
+                && !next.isToolCallOrResult();
     }
 
-    private static ChatTurn join(List<ChatTurn> run) {
+    private static ChatTurn concatenate(List<ChatTurn> run) {
         List<String> texts = run.stream().map(ChatTurn::content).toList();
         ChatTurn first = run.getFirst();
-        return run.size() == 1 ? first : new ChatTurn(first.role(), String.join(BETWEEN, texts));
+        return run.size() == 1 ? first : new ChatTurn(first.role(), String.join(SEPARATOR, texts));
     }
 }

@@ -1,14 +1,14 @@
 package coop.sahkar.worker.head;
 
 /**
- * The tokens of a session as a generation left them.
+ * A session's tokens at the end of a generation.
  *
- * @param tokens from position 0; not to be changed
+ * @param tokens from position 0; must not be modified
  */
-@SuppressWarnings("ArrayRecordComponent") // made once, read by its owner, never compared
+@SuppressWarnings("ArrayRecordComponent") // created once, read by its owner, never compared
 public record PastTurn(int[] tokens) {
-    /** How many tokens from position 0 on are the same in another generation. */
-    public int common(GenerationStart other) {
+    /** The length of the prefix shared with another generation's prompt and committed tokens. */
+    public int commonPrefixLength(GenerationStart other) {
         int[] prompt = other.prompt();
         int[] committed = other.committed();
         int length = Math.min(tokens.length, prompt.length + committed.length);

@@ -22,12 +22,13 @@ import java.util.Optional;
 import java.util.stream.IntStream;
 
 /**
- * A request that was checked and tokenized: what the head's engine is to do.
+ * A validated and tokenized request, ready for the head's engine.
  *
- * @param prompt at least one token; not to be changed
- * @param committed what an earlier head has committed after it; not to be changed
- * @param maxTokens most tokens after the prompt, {@code committed} included, cut to the context
- * @param drafter guesses what comes next
+ * @param prompt at least one token; must not be modified
+ * @param committed tokens that a previous head committed after the prompt; must not be modified
+ * @param maxTokens maximum tokens after the prompt, including {@code committed}, capped by the
+ *     context
+ * @param drafter proposes draft tokens
  * @param historyRewritten whether the chat was changed so that its template accepts it
  */
 @SuppressWarnings("ArrayRecordComponent")
@@ -60,10 +61,10 @@ record PreparedRequest(
     }
 
     /**
-     * Checks a request and tokenizes its prompt.
+     * Validates a request and tokenizes its prompt.
      *
-     * @param ticket what was granted
-     * @param now the date that some chat templates put in
+     * @param ticket the granted route and limits
+     * @param now the date that some chat templates insert
      */
     static PreparedRequest of(
             RunRequest run, Ticket ticket, HeadHost.HeadModel model, LocalDateTime now)
@@ -71,8 +72,9 @@ record PreparedRequest(
         GenerateRequest request = run.getRequest();
         Vocabulary vocabulary = model.vocabulary();
         checkExtendedSampling(request.getSampling(), ticket);
-        SamplingMessage asked = withTextBias(vocabulary, sampling(request, model.chatTemplate()));
-        Sampling sampling = SamplingAdapter.fromWire(naming(vocabulary, asked));
+        SamplingMessage requested =
+                withTextBias(vocabulary, sampling(request, model.chatTemplate()));
+        Sampling sampling = SamplingAdapter.fromWire(withEndTokens(vocabulary, requested));
         Optional<Problem> outOfRange = SamplingAdapter.check(sampling, vocabulary.size());
         if (outOfRange.isPresent()) {
             throw new Rejected(outOfRange.get());
@@ -81,33 +83,37 @@ record PreparedRequest(
         Prompt tokenized = prompt(request, model, now, true);
         int[] prompt = tokenized.tokens();
         int[] committed = committed(run, vocabulary);
-        int room = Math.min(model.contextLength(), ticket.maxPositions()) - prompt.length;
-        if (room < 1 || committed.length > room) {
-            throw new Rejected(tooLong(prompt.length, committed.length, room + prompt.length));
+        int available = Math.min(model.contextLength(), ticket.maxPositions()) - prompt.length;
+        if (available < 1 || committed.length > available) {
+            throw new Rejected(
+                    contextExceeded(prompt.length, committed.length, available + prompt.length));
         }
-        int wanted = request.getMaxTokens() == 0 ? Integer.MAX_VALUE : request.getMaxTokens();
-        if (wanted < 0) {
+        int requestedTokens =
+                request.getMaxTokens() == 0 ? Integer.MAX_VALUE : request.getMaxTokens();
+        if (requestedTokens < 0) {
             throw rejected("max_tokens", "max_tokens must be 0 (as many as fit) or positive.");
         }
-        int most = Math.min(wanted, room);
-        if (committed.length > most) {
+        int limit = Math.min(requestedTokens, available);
+        if (committed.length > limit) {
             throw rejected(
                     "max_tokens",
                     "%d tokens are committed already and max_tokens is %d."
-                            .formatted(committed.length, most));
+                            .formatted(committed.length, limit));
         }
         return new PreparedRequest(
-                sampling.from(prompt.length),
+                sampling.startingAt(prompt.length),
                 prompt,
                 committed,
-                most,
+                limit,
                 List.copyOf(request.getStopList()),
                 drafter(request, prompt, vocabulary),
                 tokenized.historyRewritten());
     }
 
-    /** Whether thoughts may stand before an answer; one that has a form is all form. */
-    static boolean mayThink(GenerateRequest request) {
+    /**
+     * True if reasoning may precede the content; a response format constrains the entire output.
+     */
+    static boolean allowsReasoning(GenerateRequest request) {
         String grammar = request.getSampling().getGrammar();
         return request.hasChat() && (grammar.isEmpty() || CallSyntax.allowsText(grammar));
     }
@@ -115,7 +121,7 @@ record PreparedRequest(
     private static Drafter drafter(GenerateRequest request, int[] prompt, Vocabulary vocabulary)
             throws Rejected {
         String prediction = request.getPrediction();
-        requireBytes(utf8(prediction), "prediction");
+        checkSize(utf8Length(prediction), "prediction");
         List<Integer> forced = request.getSampling().getForcedList();
         int[] tokens =
                 prediction.isEmpty()
@@ -124,21 +130,23 @@ record PreparedRequest(
         return new Drafter(prompt, tokens, request.getWithoutDrafts());
     }
 
-    /** A grammar for calls becomes one for calls as this model writes them. */
+    /** Adapts a tool call grammar to this model's tool call syntax. */
     private static SamplingMessage sampling(GenerateRequest request, ChatTemplate template) {
-        SamplingMessage asked = request.getSampling();
-        return asked.getGrammar().isEmpty() || request.getChat().getToolsCount() == 0
-                ? asked
-                : asked.toBuilder().setGrammar(template.callGrammar(asked.getGrammar())).build();
+        SamplingMessage requested = request.getSampling();
+        return requested.getGrammar().isEmpty() || request.getChat().getToolsCount() == 0
+                ? requested
+                : requested.toBuilder()
+                        .setGrammar(template.callGrammar(requested.getGrammar()))
+                        .build();
     }
 
-    private static void checkExtendedSampling(SamplingMessage asked, Ticket ticket)
+    private static void checkExtendedSampling(SamplingMessage requested, Ticket ticket)
             throws Rejected {
-        Optional<Problem> outOfRange = ExtendedSampling.check(asked);
+        Optional<Problem> outOfRange = ExtendedSampling.check(requested);
         if (outOfRange.isPresent()) {
             throw new Rejected(outOfRange.get());
         }
-        List<String> used = ExtendedSampling.used(asked);
+        List<String> used = ExtendedSampling.used(requested);
         if (!used.isEmpty() && !ticket.extendedSampling()) {
             throw rejected(
                     used.getFirst(),
@@ -148,49 +156,49 @@ record PreparedRequest(
     }
 
     /** Tokenizes the texts of the logit bias and merges their tokens into it. */
-    private static SamplingMessage withTextBias(Vocabulary vocabulary, SamplingMessage asked) {
-        SamplingMessage.Builder merged = asked.toBuilder().clearTextBias();
-        for (TextBias text : asked.getTextBiasList()) {
+    private static SamplingMessage withTextBias(Vocabulary vocabulary, SamplingMessage requested) {
+        SamplingMessage.Builder merged = requested.toBuilder().clearTextBias();
+        for (TextBias text : requested.getTextBiasList()) {
             for (int token : vocabulary.tokenize(text.getText(), false, false)) {
-                float before = merged.getLogitBiasOrDefault(token, 0);
-                merged.putLogitBias(token, LogitBias.combine(before, text.getBias()));
+                float previous = merged.getLogitBiasOrDefault(token, 0);
+                merged.putLogitBias(token, LogitBias.combine(previous, text.getBias()));
             }
         }
         return merged.build();
     }
 
-    /** The tail bans what ends an answer too early, and must be told what does. */
-    private static SamplingMessage naming(Vocabulary vocabulary, SamplingMessage asked) {
-        return asked.getMinTokens() == 0
-                ? asked
-                : asked.toBuilder()
+    /** Lists the end-of-generation tokens, which the tail must ban until {@code min_tokens}. */
+    private static SamplingMessage withEndTokens(Vocabulary vocabulary, SamplingMessage requested) {
+        return requested.getMinTokens() == 0
+                ? requested
+                : requested.toBuilder()
                         .addAllStopTokens(
                                 IntStream.range(0, vocabulary.size())
-                                        .filter(vocabulary::endsGeneration)
+                                        .filter(vocabulary::isEndOfGeneration)
                                         .boxed()
                                         .toList())
                         .build();
     }
 
     /**
-     * The tokens of a request's prompt.
+     * Tokenizes a request's prompt.
      *
-     * @param answerNext whether a chat's ends with what begins an answer
+     * @param addGenerationPrompt whether a chat prompt ends with the start of an assistant message
      */
     static Prompt prompt(
             GenerateRequest request,
             HeadHost.HeadModel model,
             LocalDateTime now,
-            boolean answerNext)
+            boolean addGenerationPrompt)
             throws Rejected {
         Prompt prompt =
                 switch (request.getInputCase()) {
                     case PROMPT -> {
-                        requireBytes(utf8(request.getPrompt()), "prompt");
-                        yield new Prompt(plain(request, model), false);
+                        checkSize(utf8Length(request.getPrompt()), "prompt");
+                        yield new Prompt(tokenizeRawPrompt(request, model), false);
                     }
-                    case TOKENS -> new Prompt(ids(request.getTokens().getTokensList()), false);
-                    case CHAT -> chat(request, model, now, answerNext);
+                    case TOKENS -> new Prompt(tokenIds(request.getTokens().getTokensList()), false);
+                    case CHAT -> tokenizeChat(request, model, now, addGenerationPrompt);
                     case INPUT_NOT_SET ->
                             throw rejected("prompt", "Give a prompt, or the messages of a chat.");
                 };
@@ -201,79 +209,88 @@ record PreparedRequest(
         return prompt;
     }
 
-    private static int[] ids(List<Integer> tokens) throws Rejected {
+    private static int[] tokenIds(List<Integer> tokens) throws Rejected {
         if (tokens.size() > Limits.MAX_POSITIONS) {
             throw rejected("prompt", "The prompt has more tokens than a session may hold.");
         }
         return tokens.stream().mapToInt(Integer::intValue).toArray();
     }
 
-    /** Who writes a chat's markup himself means control tokens; what is embedded is but text. */
-    private static int[] plain(GenerateRequest request, HeadHost.HeadModel model) {
+    /**
+     * Parses control tokens in a raw prompt, which may contain chat markup, except for embeddings.
+     */
+    private static int[] tokenizeRawPrompt(GenerateRequest request, HeadHost.HeadModel model) {
         String text = request.getPrompt();
-        boolean markup = !request.getSampling().getEmbedding();
-        boolean begins = markup && model.chatTemplate().startsWithBos(text);
-        return model.vocabulary().tokenize(text, !begins, markup);
+        boolean parseSpecial = !request.getSampling().getEmbedding();
+        boolean startsWithBos = parseSpecial && model.chatTemplate().startsWithBos(text);
+        return model.vocabulary().tokenize(text, !startsWithBos, parseSpecial);
     }
 
-    private static Prompt chat(
+    private static Prompt tokenizeChat(
             GenerateRequest request,
             HeadHost.HeadModel model,
             LocalDateTime now,
-            boolean answerNext)
+            boolean addGenerationPrompt)
             throws Rejected {
         MarkerEscaper typed = MarkerEscaper.of(model);
-        ChatTemplate.Rendered written = written(request, model, now, answerNext, typed);
+        ChatTemplate.Rendered rendered =
+                renderChat(request, model, now, addGenerationPrompt, typed);
         return new Prompt(
-                typed.tokenize(written.text(), !written.startsWithBos()), written.rewritten());
+                typed.tokenize(rendered.text(), !rendered.startsWithBos()), rendered.rewritten());
     }
 
-    /** A chat as the model's template writes it; the text of control tokens in it is marked. */
-    private static ChatTemplate.Rendered written(
+    /** Renders a chat with the model's template; control token text inside messages is escaped. */
+    private static ChatTemplate.Rendered renderChat(
             GenerateRequest request,
             HeadHost.HeadModel model,
             LocalDateTime now,
-            boolean answerNext,
+            boolean addGenerationPrompt,
             MarkerEscaper typed)
             throws Rejected {
-        Conversation said = Conversation.of(request.getChat());
-        List<ChatTurn> turns = said.turns().stream().map(typed::marked).toList();
-        boolean begun = request.getChat().getContinuesLast();
-        List<ChatTurn> before = begun ? turns.subList(0, turns.size() - 1) : turns;
-        String beginning = begun ? turns.getLast().content() : "";
+        Conversation conversation = Conversation.of(request.getChat());
+        List<ChatTurn> turns = conversation.turns().stream().map(typed::escapeMarkers).toList();
+        boolean continuesLast = request.getChat().getContinuesLast();
+        List<ChatTurn> completeTurns = continuesLast ? turns.subList(0, turns.size() - 1) : turns;
+        String assistantPrefix = continuesLast ? turns.getLast().content() : "";
         return switch (model.chatTemplate()
                 .render(
-                        before,
-                        typed.marked(said.tools()),
-                        answerNext || begun,
+                        completeTurns,
+                        typed.escapeMarkers(conversation.tools()),
+                        addGenerationPrompt || continuesLast,
                         now,
-                        typed.marked(said.values()))) {
+                        typed.escapeMarkers(conversation.values()))) {
             case ChatTemplate.Refused refused -> throw new Rejected(refused.problem());
             case ChatTemplate.Rendered(String text, boolean startsWithBos, boolean rewritten) ->
                     new ChatTemplate.Rendered(
                             text
-                                    + (begun || (answerNext && !mayThink(request))
-                                            ? withoutThought(text, model)
+                                    + (continuesLast
+                                                    || (addGenerationPrompt
+                                                            && !allowsReasoning(request))
+                                            ? skipReasoningText(text, model)
                                             : "")
-                                    + beginning,
+                                    + assistantPrefix,
                             startsWithBos,
                             rewritten);
         };
     }
 
-    private static String withoutThought(String prompt, HeadHost.HeadModel model) {
-        return model.chatTemplate().thoughts().map(tags -> tags.beforeAnswer(prompt)).orElse("");
+    private static String skipReasoningText(String prompt, HeadHost.HeadModel model) {
+        return model.chatTemplate()
+                .reasoningTags()
+                .map(tags -> tags.skipReasoningText(prompt))
+                .orElse("");
     }
 
-    /** The text of a chat's prompt. */
-    static String text(
+    /** The rendered prompt text of a chat. */
+    static String chatPromptText(
             GenerateRequest request,
             HeadHost.HeadModel model,
             LocalDateTime now,
-            boolean answerNext)
+            boolean addGenerationPrompt)
             throws Rejected {
         MarkerEscaper typed = MarkerEscaper.of(model);
-        return MarkerEscaper.plain(written(request, model, now, answerNext, typed).text());
+        return MarkerEscaper.stripSeparators(
+                renderChat(request, model, now, addGenerationPrompt, typed).text());
     }
 
     private static int[] committed(RunRequest run, Vocabulary vocabulary) throws Rejected {
@@ -308,19 +325,19 @@ record PreparedRequest(
         }
     }
 
-    private static Problem tooLong(int prompt, int committed, int context) {
-        String answer = committed == 0 ? "" : " and %d of the answer".formatted(committed);
+    private static Problem contextExceeded(int prompt, int committed, int context) {
+        String completion = committed == 0 ? "" : " and %d of the answer".formatted(committed);
         return Problem.of(
                 Problem.Kind.CONTEXT_LENGTH_EXCEEDED,
                 "The prompt has %d tokens%s, and the context holds %d; shorten it so that the answer has room."
-                        .formatted(prompt, answer, context));
+                        .formatted(prompt, completion, context));
     }
 
-    private static long utf8(String text) {
+    private static long utf8Length(String text) {
         return text.getBytes(StandardCharsets.UTF_8).length;
     }
 
-    static void requireBytes(long bytes, String field) throws Rejected {
+    static void checkSize(long bytes, String field) throws Rejected {
         if (bytes > Limits.MAX_PROMPT_BYTES) {
             throw rejected(
                     field,

@@ -33,21 +33,21 @@ record ReasoningTags(String begin, String end, String contentHeader) {
                     Map.entry(" to=self<|message|>", " to=user<|message|>"), // Muse
                     Map.entry("<|begin|>assistant<|think|>", "<|content|>")); // Solar Open
 
-    /** Tokens at a prompt's end in which its last tag is looked for. */
-    private static final int LAST_TOKENS = 16;
+    /** How many trailing prompt tokens are searched for the opening tag. */
+    private static final int LOOKBACK_TOKENS = 16;
 
     private ReasoningTags(String begin, String end) {
         this(begin, end, "");
     }
 
-    /** Those that a chat template knows. */
-    static Optional<ReasoningTags> in(String template) {
+    /** Detects the tags in a chat template's source. */
+    static Optional<ReasoningTags> fromTemplateSource(String template) {
         return HEADERS.stream()
                 .filter(headers -> template.contains(headers.getKey()))
                 .map(headers ->
                         new ReasoningTags(
-                                HarmonyTranslator.THOUGHT,
-                                HarmonyTranslator.THOUGHT_END,
+                                HarmonyTranslator.REASONING_BEGIN,
+                                HarmonyTranslator.REASONING_END,
                                 headers.getValue()))
                 .findFirst()
                 .or(() -> KNOWN.stream().filter(tags -> template.contains(tags.end)).findFirst());
@@ -55,7 +55,7 @@ record ReasoningTags(String begin, String end, String contentHeader) {
 
     /** The tags in a model's template, or else those in its vocabulary. */
     static Optional<ReasoningTags> of(ChatTemplate template, Vocabulary vocabulary) {
-        return template.thoughts()
+        return template.reasoningTags()
                 .or(() ->
                         KNOWN.stream()
                                 .filter(tags -> vocabulary.markers().contains(tags.end))
@@ -63,12 +63,12 @@ record ReasoningTags(String begin, String end, String contentHeader) {
     }
 
     /** Whether the model writes messages with headers. */
-    boolean channels() {
+    boolean usesChannels() {
         return !contentHeader.isEmpty();
     }
 
-    /** How thoughts are told from the answer to a prompt, which may end within them. */
-    ThoughtMarks behind(int[] prompt, Vocabulary vocabulary) {
+    /** The wire form of the tags, including whether the prompt ends inside reasoning. */
+    ThoughtMarks toWire(int[] prompt, Vocabulary vocabulary) {
         return ThoughtMarks.newBuilder()
                 .setBegin(begin)
                 .setEnd(end)
@@ -78,20 +78,21 @@ record ReasoningTags(String begin, String end, String contentHeader) {
 
     /** Whether the prompt ends with the opening tag. */
     boolean isOpen(int[] prompt, Vocabulary vocabulary) {
-        StringBuilder last = new StringBuilder();
-        for (int i = Math.max(0, prompt.length - LAST_TOKENS); i < prompt.length; i++) {
-            last.append(new String(vocabulary.written(prompt[i]), StandardCharsets.UTF_8));
+        StringBuilder suffix = new StringBuilder();
+        for (int i = Math.max(0, prompt.length - LOOKBACK_TOKENS); i < prompt.length; i++) {
+            suffix.append(
+                    new String(vocabulary.pieceWithSpecial(prompt[i]), StandardCharsets.UTF_8));
         }
-        return last.toString().stripTrailing().endsWith(begin);
+        return suffix.toString().stripTrailing().endsWith(begin);
     }
 
     /**
-     * What stands behind a prompt if no thoughts are to come before the answer.
+     * The text to append to a prompt so that the model skips reasoning.
      *
-     * @param prompt as the chat template writes it; some have begun to think at its end
+     * @param prompt the rendered prompt; some templates end it with the opening tag
      */
-    String beforeAnswer(String prompt) {
-        if (channels()) {
+    String skipReasoningText(String prompt) {
+        if (usesChannels()) {
             return contentHeader;
         }
         return prompt.stripTrailing().endsWith(begin) ? end + "\n\n" : "";

@@ -3,21 +3,21 @@ package coop.sahkar.worker.head;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 
-/** What asking a coordinator for another route came to. */
+/** The result of asking a coordinator for a new route. */
 public sealed interface RerouteResult {
     /**
-     * There is one.
+     * A route was found.
      *
-     * @param ticket verified, and entered at this worker
+     * @param ticket verified and registered at this worker
      */
     record Found(SealedTicket ticket) implements RerouteResult {}
 
-    /** There is none now; asking again later may help. */
+    /** No route is available; a later retry may succeed. */
     record Unavailable(Problem problem) implements RerouteResult {}
 
-    /** There is none that begins at this head, but there is one that begins elsewhere. */
+    /** No route starts at this head, but one starts at another head. */
     record NeedsNewHead(Problem problem) implements RerouteResult {}
 
-    /** There will be none. */
+    /** The request failed permanently. */
     record Rejected(Problem problem) implements RerouteResult {}
 }

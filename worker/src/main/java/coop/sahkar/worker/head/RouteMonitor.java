@@ -9,311 +9,326 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Notices from the head that a route has fallen silent, or slow, and finds out who is at fault.
- * Pure: time is an argument.
+ * The head's failure detector: notices that a route is silent or slow and identifies the stage at
+ * fault. Pure: time is an argument.
  *
- * <p>The deadline is learnt from the session's own trips round the ring. At the deadline every
- * stage is probed. One that does not answer is lost: a stopped process, a dead host, a link to it
- * that is cut. If all answer but what one sent has not come to the next, it is sent once more; if
- * it has not come then, the link between them is cut one way and the stage behind it counts as
- * lost; and if nothing comes to its successor either, the stage before it does. If all answer and
- * nothing is amiss the route is slow: the deadline doubles. A stage in the midst of a batch has
- * another thread answer that it is there; what it holds is heard when the batch is done.
+ * <p>The silence timeout adapts to the session's own round trips through the ring. When it expires,
+ * every stage is probed. A stage that does not reply is lost (stopped process, dead host or broken
+ * link). If all reply but one stage's output has not reached the next, it is retransmitted. If it
+ * still does not arrive, the link is broken in one direction and the downstream stage counts as
+ * lost; if its replacement receives nothing either, the upstream stage does. If all reply and
+ * nothing is missing, the route is just slow and the timeout doubles. A stage in the middle of a
+ * batch replies from another thread that it is alive, and reports its positions after the batch.
  */
 public final class RouteMonitor {
-    /** No silence shorter than this is suspicious. */
-    static final long FLOOR_NANOS = TimeUnit.MILLISECONDS.toNanos(300);
+    /** Lower bound of the silence timeout. */
+    static final long MIN_SILENCE_NANOS = TimeUnit.MILLISECONDS.toNanos(300);
 
-    /** Before a trip is known, this much silence is. */
-    static final long FIRST_NANOS = TimeUnit.SECONDS.toNanos(2);
+    /** The silence timeout before any round trip has been measured. */
+    static final long INITIAL_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-    /** No silence longer than this goes without a probe. */
-    static final long CEILING_NANOS = TimeUnit.SECONDS.toNanos(10);
+    /** Upper bound of the silence timeout. */
+    static final long MAX_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-    /** So many times a usual recent trip is silence. */
-    static final int SILENT_TRIPS = 6;
+    /** The silence timeout as a multiple of the median recent round trip. */
+    static final int SILENCE_MEDIAN_FACTOR = 6;
 
-    /** But no less than so many times the slowest one. */
-    static final int SILENT_SLOWEST = 2;
+    /** The silence timeout is at least this multiple of the slowest recent round trip. */
+    static final int SILENCE_SLOWEST_FACTOR = 2;
 
-    /** A stage that computes answers after its batch: it is given at least this. */
-    static final long ANSWER_FLOOR_NANOS = TimeUnit.MILLISECONDS.toNanos(400);
+    /** Lower bound of the probe timeout; a busy stage replies after its batch. */
+    static final long MIN_PROBE_TIMEOUT_NANOS = TimeUnit.MILLISECONDS.toNanos(400);
 
-    /** And at most this. */
-    static final long ANSWER_CEILING_NANOS = TimeUnit.SECONDS.toNanos(5);
+    /** Upper bound of the probe timeout. */
+    static final long MAX_PROBE_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-    /** Or so many times the slowest recent batch of this head. */
-    static final int ANSWER_BATCHES = 4;
+    /** The probe timeout as a multiple of the head's slowest recent batch. */
+    static final int PROBE_TIMEOUT_BATCHES = 4;
 
-    /** Or so many times a usual recent trip: where frames take their time probes do, too. */
-    static final int ANSWER_TRIPS = 2;
+    /** The probe timeout is at least this many median round trips; slow links delay probes too. */
+    static final int PROBE_TIMEOUT_ROUND_TRIPS = 2;
 
-    /** Trips remembered; so many slow ones in a row make a route slow. */
-    static final int TRIPS = 8;
+    /** Number of round trips remembered; this many consecutive slow ones make a route slow. */
+    static final int ROUND_TRIP_WINDOW = 8;
 
-    /** So many times as long as it used to take is far slower than promised. */
-    static final int SLOW_TIMES = 8;
+    /** A round trip is slow if it exceeds the baseline by this factor. */
+    static final int SLOWDOWN_FACTOR = 8;
 
-    private static final int NOBODY = 0;
+    private static final int NO_STAGE = 0;
 
-    /** What looking came to. */
+    /** The result of a periodic check. */
     public sealed interface Verdict {}
 
-    /** Nothing is to be done. */
+    /** No action is needed. */
     public record Healthy() implements Verdict {}
 
-    /** All stages behind the head are to be probed. */
+    /** Probe all stages after the head. */
     public record ProbeAll(int round) implements Verdict {}
 
-    /** Rows may have got lost: what was not acknowledged is to be fed once more. */
+    /** Rows may have been lost: feed the unacknowledged ones again. */
     public record Retransmit() implements Verdict {}
 
     /**
-     * Stages are at fault.
+     * Some stages are at fault.
      *
-     * @param stages indexes of them in the route
-     * @param what of their worker was seen, to stand behind its name
+     * @param stages their indexes in the route
+     * @param symptom the observed failure, phrased to follow the worker's name
      */
-    public record Lost(List<Integer> stages, String what) implements Verdict {}
+    public record Lost(List<Integer> stages, String symptom) implements Verdict {}
 
-    private static final Healthy FINE = new Healthy();
+    private static final Healthy HEALTHY = new Healthy();
 
     private final int timeoutFactor;
-    private final ArrayDeque<Long> trips = new ArrayDeque<>();
-    private @Nullable ProbeResponse[] answers = new ProbeResponse[0];
-    private @Nullable ProbeResponse[] before = new ProbeResponse[0];
-    private long movedNanos;
-    private long quietNanos;
-    private long probedNanos;
-    private long promisedNanos;
+    private final ArrayDeque<Long> roundTrips = new ArrayDeque<>();
+    private @Nullable ProbeResponse[] replies = new ProbeResponse[0];
+    private @Nullable ProbeResponse[] previousReplies = new ProbeResponse[0];
+    private long lastProgressNanos;
+    private long silentSinceNanos;
+    private long probeSentNanos;
+    private long baselineNanos;
     private int round;
-    private int patience;
+    private int backoffExponent;
     private int suspect;
 
-    /** The stage to which a link was cut, as long as nothing has come round since. */
-    private int cutBefore;
+    /** The stage last blamed for a broken incoming link; cleared by the next round trip. */
+    private int lastUnreachableStage;
 
     private boolean probing;
-    private boolean hedging;
-    private boolean deaf;
+    private boolean diagnosingSlowness;
+    private boolean allSilentOnce;
 
     /**
-     * Begins to watch a route of so many stages.
+     * Starts monitoring a route with the given number of stages.
      *
-     * @param timeoutFactor multiplies all deadlines, and the trip time that counts as slow
+     * @param timeoutFactor multiplies all timeouts and the threshold for a slow round trip
      */
     public RouteMonitor(int stages, int timeoutFactor, long nowNanos) {
         this.timeoutFactor = timeoutFactor;
-        rerouted(stages, nowNanos);
+        onRerouted(stages, nowNanos);
     }
 
-    /** The session goes on along another route; what was learnt of its pace stays. */
-    public void rerouted(int stages, long nowNanos) {
-        answers = new ProbeResponse[stages];
-        before = new ProbeResponse[stages];
+    /** Switches to a new route and keeps the round-trip statistics. */
+    public void onRerouted(int stages, long nowNanos) {
+        replies = new ProbeResponse[stages];
+        previousReplies = new ProbeResponse[stages];
         probing = false;
-        hedging = false;
-        alive(nowNanos);
-        movedNanos = 0;
+        diagnosingSlowness = false;
+        resetSuspicion(nowNanos);
+        lastProgressNanos = 0;
     }
 
-    /** Something came all the way round. */
-    public void moved(long nowNanos) {
-        if (movedNanos != 0) {
-            trips.addLast(nowNanos - movedNanos);
-            if (trips.size() > TRIPS) {
-                trips.removeFirst();
+    /** Records a completed round trip. */
+    public void onProgress(long nowNanos) {
+        if (lastProgressNanos != 0) {
+            roundTrips.addLast(nowNanos - lastProgressNanos);
+            if (roundTrips.size() > ROUND_TRIP_WINDOW) {
+                roundTrips.removeFirst();
             }
-            if (promisedNanos == 0 && trips.size() == TRIPS) {
-                promisedNanos = usualNanos();
+            if (baselineNanos == 0 && roundTrips.size() == ROUND_TRIP_WINDOW) {
+                baselineNanos = medianRoundTripNanos();
             }
         }
-        probing &= hedging;
-        cutBefore = NOBODY;
-        alive(nowNanos);
-        movedNanos = nowNanos;
+        probing &= diagnosingSlowness;
+        lastUnreachableStage = NO_STAGE;
+        resetSuspicion(nowNanos);
+        lastProgressNanos = nowNanos;
     }
 
-    /** Takes a stage's answer; the head answers for itself. One to an older probe is ignored. */
-    public void answered(ProbeResponse answer) {
-        boolean wanted = probing && answer.round() == round && answer.stage() < answers.length;
-        if (wanted && !(answer.computing() && answers[answer.stage()] != null)) {
-            answers[answer.stage()] = answer;
+    /** Records a stage's probe reply, including the head's own. Ignores replies to older probes. */
+    public void onProbeReply(ProbeResponse reply) {
+        boolean expected = probing && reply.round() == round && reply.stage() < replies.length;
+        if (expected && !(reply.computing() && replies[reply.stage()] != null)) {
+            replies[reply.stage()] = reply;
         }
     }
 
     /**
-     * The regular look.
+     * Checks the route; called periodically.
      *
-     * @param batchNanos slowest recent batch of the head: an answer may have to wait for one
+     * @param batchNanos the head's slowest recent batch; a probe reply may have to wait for a batch
      */
-    public Verdict look(long nowNanos, long batchNanos) {
-        if (answers.length < 2) {
-            return FINE;
+    public Verdict tick(long nowNanos, long batchNanos) {
+        if (replies.length < 2) {
+            return HEALTHY;
         }
         if (probing) {
-            boolean all = Arrays.stream(answers).allMatch(this::suffices);
-            return all || nowNanos - probedNanos >= answerNanos(batchNanos)
-                    ? judge(nowNanos, answerNanos(batchNanos))
-                    : FINE;
+            boolean allReplied = Arrays.stream(replies).allMatch(this::isSufficient);
+            return allReplied || nowNanos - probeSentNanos >= probeTimeoutNanos(batchNanos)
+                    ? diagnose(nowNanos, probeTimeoutNanos(batchNanos))
+                    : HEALTHY;
         }
-        if (nowNanos - quietNanos >= deadlineNanos()) {
+        if (nowNanos - silentSinceNanos >= silenceTimeoutNanos()) {
             return probe(nowNanos);
         }
-        if (slow()) {
-            hedging = true;
+        if (isSlow()) {
+            diagnosingSlowness = true;
             return probe(nowNanos);
         }
-        return FINE;
+        return HEALTHY;
     }
 
-    /** Who is slow only the numbers tell, which come behind a batch. */
-    private boolean suffices(@Nullable ProbeResponse answer) {
-        return answer != null && !(hedging && answer.computing());
+    /**
+     * Finding a slow stage needs batch timings, which a busy stage reports only after its batch.
+     */
+    private boolean isSufficient(@Nullable ProbeResponse reply) {
+        return reply != null && !(diagnosingSlowness && reply.computing());
     }
 
-    /** Silence that is waited for now. */
-    long deadlineNanos() {
-        long slowest = trips.stream().mapToLong(Long::longValue).max().orElse(0);
-        long silent = Math.max(SILENT_TRIPS * usualNanos(), SILENT_SLOWEST * slowest);
-        long learnt = trips.isEmpty() ? FIRST_NANOS : Math.max(FLOOR_NANOS, silent);
-        return timeoutFactor * Math.min(CEILING_NANOS, learnt << patience);
+    /** The current silence timeout, including backoff. */
+    long silenceTimeoutNanos() {
+        long slowest = roundTrips.stream().mapToLong(Long::longValue).max().orElse(0);
+        long scaled =
+                Math.max(
+                        SILENCE_MEDIAN_FACTOR * medianRoundTripNanos(),
+                        SILENCE_SLOWEST_FACTOR * slowest);
+        long adaptive =
+                roundTrips.isEmpty() ? INITIAL_SILENCE_NANOS : Math.max(MIN_SILENCE_NANOS, scaled);
+        return timeoutFactor * Math.min(MAX_SILENCE_NANOS, adaptive << backoffExponent);
     }
 
-    /** The median of the recent trips; 0 before the first. */
-    private long usualNanos() {
-        return trips.stream().sorted().skip(trips.size() / 2).findFirst().orElse(0L);
+    /** The median of the recent round trips; 0 before the first. */
+    private long medianRoundTripNanos() {
+        return roundTrips.stream().sorted().skip(roundTrips.size() / 2).findFirst().orElse(0L);
     }
 
-    private long answerNanos(long batchNanos) {
-        long usual = Math.max(ANSWER_BATCHES * batchNanos, ANSWER_TRIPS * usualNanos());
-        return timeoutFactor * Math.clamp(usual, ANSWER_FLOOR_NANOS, ANSWER_CEILING_NANOS);
+    private long probeTimeoutNanos(long batchNanos) {
+        long estimate =
+                Math.max(
+                        PROBE_TIMEOUT_BATCHES * batchNanos,
+                        PROBE_TIMEOUT_ROUND_TRIPS * medianRoundTripNanos());
+        return timeoutFactor
+                * Math.clamp(estimate, MIN_PROBE_TIMEOUT_NANOS, MAX_PROBE_TIMEOUT_NANOS);
     }
 
-    private boolean slow() {
-        long slowNanos = timeoutFactor * Math.max(FLOOR_NANOS, SLOW_TIMES * promisedNanos);
-        return promisedNanos > 0
-                && trips.size() == TRIPS
-                && trips.stream().allMatch(trip -> trip > slowNanos);
+    private boolean isSlow() {
+        long slowNanos =
+                timeoutFactor * Math.max(MIN_SILENCE_NANOS, SLOWDOWN_FACTOR * baselineNanos);
+        return baselineNanos > 0
+                && roundTrips.size() == ROUND_TRIP_WINDOW
+                && roundTrips.stream().allMatch(roundTrip -> roundTrip > slowNanos);
     }
 
     private ProbeAll probe(long nowNanos) {
         probing = true;
-        probedNanos = nowNanos;
-        answers = new ProbeResponse[answers.length];
+        probeSentNanos = nowNanos;
+        replies = new ProbeResponse[replies.length];
         return new ProbeAll(++round);
     }
 
-    private Verdict judge(long nowNanos, long waitedNanos) {
+    private Verdict diagnose(long nowNanos, long waitedNanos) {
         probing = false;
-        quietNanos = nowNanos;
+        silentSinceNanos = nowNanos;
         List<Integer> silent = new ArrayList<>();
-        for (int stage = 1; stage < answers.length; stage++) {
-            if (answers[stage] == null) {
+        for (int stage = 1; stage < replies.length; stage++) {
+            if (replies[stage] == null) {
                 silent.add(stage);
             }
         }
         if (!silent.isEmpty()) {
-            // All at once is more likely this machine's own trouble.
-            if (silent.size() > 1 && silent.size() == answers.length - 1 && !deaf) {
-                deaf = true;
+            // If all stages are silent, a local problem is more likely, so probe once more.
+            if (silent.size() > 1 && silent.size() == replies.length - 1 && !allSilentOnce) {
+                allSilentOnce = true;
                 return probe(nowNanos);
             }
             long millis = TimeUnit.NANOSECONDS.toMillis(waitedNanos);
             return new Lost(silent, "did not answer a probe within " + millis + " ms");
         }
-        return hedging ? judgeSlow() : judgeLinks(nowNanos);
+        return diagnosingSlowness ? diagnoseSlowness() : diagnoseLinks(nowNanos);
     }
 
-    private Verdict judgeSlow() {
-        hedging = false;
-        trips.clear();
-        promisedNanos = 0;
-        int worst = NOBODY;
-        double most = SLOW_TIMES / 2.0;
-        for (int stage = 1; stage < answers.length; stage++) {
-            ProbeResponse answer = answers[stage];
-            if (answer != null && answer.usualMicros() > 0) {
-                double times = (double) answer.batchMicros() / answer.usualMicros();
-                if (times > most) {
+    private Verdict diagnoseSlowness() {
+        diagnosingSlowness = false;
+        roundTrips.clear();
+        baselineNanos = 0;
+        int worst = NO_STAGE;
+        double worstSlowdown = SLOWDOWN_FACTOR / 2.0;
+        for (int stage = 1; stage < replies.length; stage++) {
+            ProbeResponse reply = replies[stage];
+            if (reply != null && reply.typicalBatchMicros() > 0) {
+                double slowdown = (double) reply.batchMicros() / reply.typicalBatchMicros();
+                if (slowdown > worstSlowdown) {
                     worst = stage;
-                    most = times;
+                    worstSlowdown = slowdown;
                 }
             }
         }
-        return worst == NOBODY
-                ? FINE
+        return worst == NO_STAGE
+                ? HEALTHY
                 : new Lost(
                         List.of(worst),
-                        "takes %d times as long as it used to".formatted(Math.round(most)));
+                        "takes %d times as long as it used to"
+                                .formatted(Math.round(worstSlowdown)));
     }
 
-    private Verdict judgeLinks(long nowNanos) {
-        if (grew()) {
-            before = answers;
-            alive(nowNanos);
-            return FINE;
+    private Verdict diagnoseLinks(long nowNanos) {
+        if (anyStageAdvanced()) {
+            previousReplies = replies;
+            resetSuspicion(nowNanos);
+            return HEALTHY;
         }
         int fault = brokenLink();
-        if (fault != NOBODY && fault == suspect) {
-            return cut(fault);
+        if (fault != NO_STAGE && fault == suspect) {
+            return blameBrokenLink(fault);
         }
         suspect = fault;
-        boolean compared = before[0] != null;
-        before = answers;
-        if (fault == NOBODY && compared && learnable()) {
-            patience++;
+        boolean compared = previousReplies[0] != null;
+        previousReplies = replies;
+        if (fault == NO_STAGE && compared && canBackOff()) {
+            backoffExponent++;
         }
-        return fault == NOBODY ? FINE : new Retransmit();
+        return fault == NO_STAGE ? HEALTHY : new Retransmit();
     }
 
-    /** Between the head and the stage behind it that one is to blame: the head cannot be. */
-    private Lost cut(int fault) {
-        if (fault == cutBefore && fault > 1) {
-            cutBefore = NOBODY;
+    /** For the link that leaves the head, the downstream stage is always blamed, never the head. */
+    private Lost blameBrokenLink(int fault) {
+        if (fault == lastUnreachableStage && fault > 1) {
+            lastUnreachableStage = NO_STAGE;
             return new Lost(List.of(fault - 1), "sends what nobody behind it gets");
         }
-        cutBefore = fault;
+        lastUnreachableStage = fault;
         return new Lost(List.of(fault), "gets nothing from the stage before it");
     }
 
-    private boolean learnable() {
-        return deadlineNanos() < timeoutFactor * CEILING_NANOS;
+    private boolean canBackOff() {
+        return silenceTimeoutNanos() < timeoutFactor * MAX_SILENCE_NANOS;
     }
 
-    private boolean grew() {
-        for (int stage = 0; stage < answers.length; stage++) {
-            ProbeResponse now = answers[stage];
-            ProbeResponse then = before[stage];
-            if (now != null
-                    && then != null
-                    && !then.computing()
-                    && (now.held() > then.held() || now.sent() > then.sent())) {
+    private boolean anyStageAdvanced() {
+        for (int stage = 0; stage < replies.length; stage++) {
+            ProbeResponse current = replies[stage];
+            ProbeResponse previous = previousReplies[stage];
+            if (current != null
+                    && previous != null
+                    && !previous.computing()
+                    && (current.cachedPositions() > previous.cachedPositions()
+                            || current.sentEnd() > previous.sentEnd())) {
                 return true;
             }
         }
         return false;
     }
 
-    /** The stage behind the first link over which what was sent did not come; 0 for none. */
+    /** The stage after the first link that failed to deliver; 0 if there is none. */
     private int brokenLink() {
-        for (int stage = 1; stage < answers.length; stage++) {
-            ProbeResponse upstream = answers[stage - 1];
-            ProbeResponse here = answers[stage];
-            if (upstream == null || here == null) {
+        for (int stage = 1; stage < replies.length; stage++) {
+            ProbeResponse upstream = replies[stage - 1];
+            ProbeResponse downstream = replies[stage];
+            if (upstream == null || downstream == null) {
                 continue;
             }
-            if (!here.open() || !upstream.flowing() || upstream.sent() > here.queued()) {
+            if (!downstream.open()
+                    || !upstream.downstreamSynced()
+                    || upstream.sentEnd() > downstream.receivedPositions()) {
                 return stage;
             }
         }
-        return NOBODY;
+        return NO_STAGE;
     }
 
-    private void alive(long nowNanos) {
-        quietNanos = nowNanos;
-        patience = 0;
-        suspect = NOBODY;
-        deaf = false;
+    private void resetSuspicion(long nowNanos) {
+        silentSinceNanos = nowNanos;
+        backoffExponent = 0;
+        suspect = NO_STAGE;
+        allSilentOnce = false;
     }
 }

@@ -5,25 +5,26 @@ import coop.sahkar.proto.SealedTicket;
 import java.util.Set;
 import java.util.function.Consumer;
 
-/** Where a head asks for another route for a session. */
+/** Provides a head with a new route for a session. */
 @FunctionalInterface
 public interface RouteProvider {
-    /** For a worker without coordinators: there is never another route. */
+    /** For a worker without coordinators: always rejects the request. */
     RouteProvider NONE =
-            (_, _, why, answer) ->
-                    answer.accept(
+            (_, _, cause, callback) ->
+                    callback.accept(
                             new RerouteResult.Rejected(
                                     Problem.of(
                                             Problem.Kind.MODEL_INCOMPLETE,
                                             "No coordinator is known that could find one.")));
 
     /**
-     * Asks for the route after {@code newest}. Must not block.
+     * Requests the route that succeeds {@code newest}. Must not block.
      *
-     * @param newest the newest route known of
-     * @param lost workers not to use
-     * @param why what was seen of the loss
-     * @param answer called once, from any thread
+     * @param newest the latest known route
+     * @param lost workers to exclude
+     * @param cause the observed failure
+     * @param callback called once, from any thread
      */
-    void ask(SealedTicket newest, Set<String> lost, Problem why, Consumer<RerouteResult> answer);
+    void requestRoute(
+            SealedTicket newest, Set<String> lost, Problem cause, Consumer<RerouteResult> callback);
 }

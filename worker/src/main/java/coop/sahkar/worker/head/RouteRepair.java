@@ -9,260 +9,269 @@ import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
 
 /**
- * How a head repairs its route: asks for the next one, again and again with pauses, and goes over
- * to it. Pure: time is an argument, what is to be done is returned.
+ * The state machine with which a head repairs its route: it requests a new route, retries with
+ * backoff, and switches to it. Pure: time is an argument and actions are returned.
  *
  * <pre>
- *            lost                       found
- *   WHOLE ─────────► ASKING ───────────────────────────► WHOLE   (reopen; epoch + 1)
- *                    │    ▲ ◄─ found, but a stage of it was lost meanwhile: ask at once
- *           none now │    │ pause over
- *                    ▼    │
- *                    RESTING ──── no route for {@link #SEARCH_NANOS} ────► given up
+ * HEALTHY     ─ worker lost ────────────► REQUESTING
+ * REQUESTING  ─ route found ────────────► HEALTHY (reopen; epoch + 1)
+ * REQUESTING  ─ route has a lost worker ► REQUESTING (retry at once)
+ * REQUESTING  ─ no route now ───────────► BACKING_OFF
+ * BACKING_OFF ─ backoff elapsed ────────► REQUESTING
+ * REQUESTING  ─ search timed out ───────► GIVEN_UP
  * </pre>
  *
- * <p>A worker that is about to leave works on: the route stays whole while one without it is asked
- * for, and if there is none it is asked for when the worker says again that it leaves. A loss
- * meanwhile makes a repair of that question.
+ * <p>The search times out after {@link #SEARCH_TIMEOUT_NANOS}. A worker that is about to leave
+ * keeps working, so the route stays usable while a replacement is requested proactively. If there
+ * is none, the request is repeated at the worker's next notice. A loss in the meantime turns the
+ * proactive request into a repair.
  */
 public final class RouteRepair {
-    /** How long another route is looked for. */
-    static final long SEARCH_NANOS = TimeUnit.SECONDS.toNanos(10);
+    /** How long to search for a new route. */
+    static final long SEARCH_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-    /** A coordinator that has not answered within this is taken to know of none. */
-    static final long ANSWER_NANOS = TimeUnit.SECONDS.toNanos(5);
+    /** A coordinator that does not reply within this time is assumed to have no route. */
+    static final long REPLY_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-    /** A lost worker may have come back after this. */
-    static final long RETURN_NANOS = TimeUnit.SECONDS.toNanos(5);
+    /** How long a lost worker is excluded from new routes; it may have recovered afterwards. */
+    static final long EXCLUSION_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     /**
-     * Where there is no route without it, it is taken again after this, if coordinators see it:
-     * where much happens at once the wrong one is blamed.
+     * The exclusion time when no route exists without the worker; it is used again if coordinators
+     * still see it. With several simultaneous failures, the wrong worker can be blamed.
      */
-    static final long FORGIVEN_NANOS = TimeUnit.SECONDS.toNanos(1);
+    static final long SHORT_EXCLUSION_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-    /** First pause between two questions; doubled each time. */
-    static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    /** The first delay between two requests; doubles each time. */
+    static final long INITIAL_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
-    /** The longest pause. */
-    static final long MOST_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
+    static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-    /** Repairs after which something must have come round, or the generation is given up. */
-    static final int FRUITLESS_REPAIRS = 8;
+    /** The generation fails after this many repairs without a completed round trip. */
+    static final int MAX_REPAIRS_WITHOUT_PROGRESS = 8;
 
     private enum State {
-        /** Nothing of the route is known to be lost. */
-        WHOLE,
-        /** A coordinator was asked and has not answered. */
-        ASKING,
-        /** There was no route; it is asked again after a pause. */
-        RESTING,
-        /** There is none, and the generation has failed. */
+        /** No worker of the route is known to be lost. */
+        HEALTHY,
+        /** Waiting for a coordinator's reply. */
+        REQUESTING,
+        /** No route was available; waiting to retry. */
+        BACKING_OFF,
+        /** No route was found and the generation has failed. */
         GIVEN_UP
     }
 
-    /** What the engine has to do. */
+    /** An action for the engine to perform. */
     public sealed interface Action {}
 
-    /** Nothing. */
+    /** Do nothing. */
     public record NoAction() implements Action {}
 
-    /** Ask for the route after {@code newest}. */
-    public record RequestRoute(SealedTicket newest, Set<String> lost, Problem why)
+    /** Request the route that succeeds {@code newest}. */
+    public record RequestRoute(SealedTicket newest, Set<String> lost, Problem cause)
             implements Action {}
 
     /**
      * Open the ring along {@code next}.
      *
-     * @param leavers workers that are about to leave and work on: what they hold can be had
+     * @param leavingWorkers workers that are about to leave but still run, so their state can be
+     *     fetched
      */
-    public record Reopen(SealedTicket next, long repairNanos, Set<String> leavers)
+    public record Reopen(SealedTicket next, long repairNanos, Set<String> leavingWorkers)
             implements Action {}
 
     /** Fail the generation. */
-    public record GiveUp(Problem problem, String workerId, boolean noSpare) implements Action {}
+    public record GiveUp(Problem problem, String workerId, boolean noSpareRoute)
+            implements Action {}
 
-    private static final NoAction REST = new NoAction();
+    private static final NoAction NO_ACTION = new NoAction();
 
     private final int timeoutFactor;
     private final TreeMap<String, Long> lostNanos = new TreeMap<>();
     private final TreeMap<String, Long> leavingNanos = new TreeMap<>();
-    private SealedTicket open;
+    private SealedTicket current;
     private SealedTicket newest;
-    private State state = State.WHOLE;
-    private Problem why = Problem.of(Problem.Kind.INTERNAL, "");
+    private State state = State.HEALTHY;
+    private Problem cause = Problem.of(Problem.Kind.INTERNAL, "");
     private String culprit = "";
-    private long sinceNanos;
-    private long turnNanos;
-    private long pauseNanos;
-    private int fruitless;
+    private long startNanos;
+    private long timerNanos;
+    private long backoffNanos;
+    private int repairsWithoutProgress;
 
-    /** Whether it was asked in vain since the last loss. */
-    private boolean inVain;
+    /** Whether a route request has come back empty since the last loss. */
+    private boolean requestFailed;
 
-    /** Whether what is asked for is no more than a wish: the route is whole. */
-    private boolean wish;
+    /** Whether the pending request only replaces a leaving worker; the route still works. */
+    private boolean proactive;
 
     /**
-     * Looks after a route that was just opened.
+     * Creates the state for a newly opened route.
      *
      * @param timeoutFactor multiplies the timeouts for a coordinator's reply and for a leaving
      *     worker's next notice, but not the search for a route
      */
     public RouteRepair(SealedTicket route, int timeoutFactor) {
         this.timeoutFactor = timeoutFactor;
-        this.open = route;
+        this.current = route;
         this.newest = route;
     }
 
-    /** Whether the route is being repaired. */
-    public boolean underway() {
-        return !wish && (state == State.ASKING || state == State.RESTING);
+    /** True while a broken route is being repaired. */
+    public boolean isInProgress() {
+        return !proactive && (state == State.REQUESTING || state == State.BACKING_OFF);
     }
 
-    /** Something came all the way round: the route works. */
-    public void moved() {
-        fruitless = 0;
+    /** Records a completed round trip, which proves that the route works. */
+    public void onProgress() {
+        repairsWithoutProgress = 0;
     }
 
     /**
-     * A worker is lost to the route. If it is the head's own, which is another stage of it too,
-     * only another head can go on, and none of the time for finding one is spent.
+     * Handles the loss of a worker. If it is the head's own worker, which also serves a later
+     * stage, only another head can continue, so the repair gives up at once and leaves the time for
+     * that search.
      */
-    public Action lost(String workerId, Problem what, long nowNanos) {
+    public Action onWorkerLost(String workerId, Problem problem, long nowNanos) {
         lostNanos.put(workerId, nowNanos);
-        if ((state != State.WHOLE && !wish) || !has(open, workerId)) {
-            return REST;
+        if ((state != State.HEALTHY && !proactive) || !routeContains(current, workerId)) {
+            return NO_ACTION;
         }
-        begin(workerId, what, nowNanos);
-        if (isHead(workerId) || ++fruitless > FRUITLESS_REPAIRS) {
-            return giveUp(what, false);
+        begin(workerId, problem, nowNanos);
+        if (isHead(workerId) || ++repairsWithoutProgress > MAX_REPAIRS_WITHOUT_PROGRESS) {
+            return giveUp(problem, false);
         }
-        if (wish) {
-            wish = false; // the answer under way tells whether it has to be asked again
-            return REST;
+        if (proactive) {
+            proactive = false; // the pending reply decides whether another request is needed
+            return NO_ACTION;
         }
-        return ask(nowNanos);
+        return requestRoute(nowNanos);
     }
 
-    /** A worker of the route is about to leave; it works until the session has gone. */
-    public Action leaves(String workerId, long nowNanos) {
+    /**
+     * Handles a worker's notice that it will leave; it keeps working until the session has moved.
+     */
+    public Action onWorkerLeaving(String workerId, long nowNanos) {
         leavingNanos.put(workerId, nowNanos);
-        if (state != State.WHOLE || !has(open, workerId) || isHead(workerId)) {
-            return REST; // a head that leaves is led elsewhere by whoever reads its answer
+        if (state != State.HEALTHY || !routeContains(current, workerId) || isHead(workerId)) {
+            return NO_ACTION; // the receiver of the event stream migrates away from a leaving head
         }
-        String sentence = "Worker %s is leaving.".formatted(workerId);
-        begin(workerId, Problem.of(Problem.Kind.WORKER_LOST, sentence), nowNanos);
-        wish = true;
-        return ask(nowNanos);
+        String message = "Worker %s is leaving.".formatted(workerId);
+        begin(workerId, Problem.of(Problem.Kind.WORKER_LOST, message), nowNanos);
+        proactive = true;
+        return requestRoute(nowNanos);
     }
 
-    private void begin(String workerId, Problem what, long nowNanos) {
-        why = what;
+    private void begin(String workerId, Problem problem, long nowNanos) {
+        cause = problem;
         culprit = workerId;
-        sinceNanos = nowNanos;
-        pauseNanos = PAUSE_NANOS;
-        inVain = false;
+        startNanos = nowNanos;
+        backoffNanos = INITIAL_BACKOFF_NANOS;
+        requestFailed = false;
     }
 
-    /** What asking came to. */
-    public Action answered(RerouteResult answer, long nowNanos) {
-        if (state != State.ASKING) {
-            return REST;
+    /** Handles the coordinator's reply to a route request. */
+    public Action onReply(RerouteResult reply, long nowNanos) {
+        if (state != State.REQUESTING) {
+            return NO_ACTION;
         }
-        return switch (answer) {
-            case RerouteResult.Found(SealedTicket next) -> found(next, nowNanos);
-            case RerouteResult.Unavailable(Problem problem) -> none(problem, nowNanos);
+        return switch (reply) {
+            case RerouteResult.Found(SealedTicket next) -> onRouteFound(next, nowNanos);
+            case RerouteResult.Unavailable(Problem problem) -> onNoRoute(problem, nowNanos);
             case RerouteResult.NeedsNewHead(Problem problem) ->
-                    wish ? stay() : giveUp(why.withoutRoute(problem), true);
+                    proactive ? keepCurrentRoute() : giveUp(cause.withoutRoute(problem), true);
             case RerouteResult.Rejected(Problem problem) ->
-                    wish ? stay() : giveUp(why.withoutRoute(problem), false);
+                    proactive ? keepCurrentRoute() : giveUp(cause.withoutRoute(problem), false);
         };
     }
 
-    /** The regular look. */
-    public Action look(long nowNanos) {
+    /** Handles reply timeouts and retries; called periodically. */
+    public Action tick(long nowNanos) {
         return switch (state) {
-            case WHOLE, GIVEN_UP -> REST;
-            case ASKING ->
-                    nowNanos - turnNanos < timeoutFactor * ANSWER_NANOS
-                            ? REST
-                            : none(
+            case HEALTHY, GIVEN_UP -> NO_ACTION;
+            case REQUESTING ->
+                    nowNanos - timerNanos < timeoutFactor * REPLY_TIMEOUT_NANOS
+                            ? NO_ACTION
+                            : onNoRoute(
                                     Problem.of(
                                             Problem.Kind.NOT_LEADER,
                                             "No coordinator has answered."),
                                     nowNanos);
-            case RESTING -> nowNanos - turnNanos < 0 ? REST : ask(nowNanos);
+            case BACKING_OFF -> nowNanos - timerNanos < 0 ? NO_ACTION : requestRoute(nowNanos);
         };
     }
 
-    private Action found(SealedTicket next, long nowNanos) {
+    private Action onRouteFound(SealedTicket next, long nowNanos) {
         if (next.ticket().epoch() <= newest.ticket().epoch()) {
-            return REST; // the answer to an earlier question
+            return NO_ACTION; // stale reply to an earlier request
         }
         newest = next;
-        Set<String> lost = avoid(nowNanos);
-        if (lost.stream().anyMatch(worker -> has(next, worker))) {
-            if (wish) {
-                return stay();
+        Set<String> lost = excludedWorkers(nowNanos);
+        if (lost.stream().anyMatch(worker -> routeContains(next, worker))) {
+            if (proactive) {
+                return keepCurrentRoute();
             }
-            return nowNanos - sinceNanos < SEARCH_NANOS ? ask(nowNanos) : giveUp(why, true);
+            return nowNanos - startNanos < SEARCH_TIMEOUT_NANOS
+                    ? requestRoute(nowNanos)
+                    : giveUp(cause, true);
         }
-        Set<String> leavers = wish ? Set.copyOf(leavingNanos.keySet()) : Set.of();
-        state = State.WHOLE;
-        wish = false;
-        open = next;
-        return new Reopen(next, nowNanos - sinceNanos, leavers);
+        Set<String> leavingWorkers = proactive ? Set.copyOf(leavingNanos.keySet()) : Set.of();
+        state = State.HEALTHY;
+        proactive = false;
+        current = next;
+        return new Reopen(next, nowNanos - startNanos, leavingWorkers);
     }
 
-    /** There is no better route: the one that works is kept. */
-    private NoAction stay() {
-        state = State.WHOLE;
-        wish = false;
-        return REST;
+    /** Keeps the working route because no replacement is available. */
+    private NoAction keepCurrentRoute() {
+        state = State.HEALTHY;
+        proactive = false;
+        return NO_ACTION;
     }
 
-    private Action none(Problem problem, long nowNanos) {
-        if (wish) {
-            return stay();
+    private Action onNoRoute(Problem problem, long nowNanos) {
+        if (proactive) {
+            return keepCurrentRoute();
         }
-        if (nowNanos - sinceNanos >= SEARCH_NANOS) {
-            return giveUp(why.withoutRoute(problem), true);
+        if (nowNanos - startNanos >= SEARCH_TIMEOUT_NANOS) {
+            return giveUp(cause.withoutRoute(problem), true);
         }
-        state = State.RESTING;
-        inVain = true;
-        turnNanos = nowNanos + pauseNanos;
-        pauseNanos = Math.min(2 * pauseNanos, MOST_PAUSE_NANOS);
-        return REST;
+        state = State.BACKING_OFF;
+        requestFailed = true;
+        timerNanos = nowNanos + backoffNanos;
+        backoffNanos = Math.min(2 * backoffNanos, MAX_BACKOFF_NANOS);
+        return NO_ACTION;
     }
 
-    private Action ask(long nowNanos) {
-        state = State.ASKING;
-        turnNanos = nowNanos;
-        return new RequestRoute(newest, avoid(nowNanos), why);
+    private Action requestRoute(long nowNanos) {
+        state = State.REQUESTING;
+        timerNanos = nowNanos;
+        return new RequestRoute(newest, excludedWorkers(nowNanos), cause);
     }
 
-    private GiveUp giveUp(Problem problem, boolean noSpare) {
+    private GiveUp giveUp(Problem problem, boolean noSpareRoute) {
         state = State.GIVEN_UP;
-        return new GiveUp(problem, culprit, noSpare);
+        return new GiveUp(problem, culprit, noSpareRoute);
     }
 
-    private Set<String> avoid(long nowNanos) {
-        long returns = inVain ? FORGIVEN_NANOS : RETURN_NANOS;
-        lostNanos.values().removeIf(at -> nowNanos - at >= returns);
-        leavingNanos.values().removeIf(at -> nowNanos - at >= timeoutFactor * RETURN_NANOS);
-        Set<String> avoid = new TreeSet<>(lostNanos.keySet());
-        if (wish) {
-            avoid.addAll(leavingNanos.keySet());
+    private Set<String> excludedWorkers(long nowNanos) {
+        long exclusionNanos = requestFailed ? SHORT_EXCLUSION_NANOS : EXCLUSION_NANOS;
+        lostNanos.values().removeIf(since -> nowNanos - since >= exclusionNanos);
+        leavingNanos
+                .values()
+                .removeIf(since -> nowNanos - since >= timeoutFactor * EXCLUSION_NANOS);
+        Set<String> excluded = new TreeSet<>(lostNanos.keySet());
+        if (proactive) {
+            excluded.addAll(leavingNanos.keySet());
         }
-        return avoid;
+        return excluded;
     }
 
     private boolean isHead(String workerId) {
-        return open.ticket().head().workerId().equals(workerId);
+        return current.ticket().head().workerId().equals(workerId);
     }
 
-    private static boolean has(SealedTicket sealed, String workerId) {
+    private static boolean routeContains(SealedTicket sealed, String workerId) {
         return sealed.ticket().stages().stream()
                 .map(RouteStage::workerId)
                 .anyMatch(workerId::equals);

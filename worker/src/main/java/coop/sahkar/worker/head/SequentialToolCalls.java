@@ -4,41 +4,46 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Conversations in which the assistant calls one function after the other, for templates that
- * refuse several calls at once. Nothing is left out.
+ * Rewrites parallel tool calls as one call per assistant message, for templates that reject several
+ * calls at once. No content is dropped.
  */
 final class SequentialToolCalls {
     private SequentialToolCalls() {}
 
     static List<ChatTurn> of(List<ChatTurn> turns) {
-        List<ChatTurn> single = new ArrayList<>();
+        List<ChatTurn> rewritten = new ArrayList<>();
         for (int i = 0; i < turns.size(); i++) {
             ChatTurn turn = turns.get(i);
             if (turn.calls().size() < 2) {
-                single.add(turn);
+                rewritten.add(turn);
                 continue;
             }
             List<ChatTurn> results = new ArrayList<>();
             while (i + 1 < turns.size() && turns.get(i + 1).role().equals("tool")) {
                 results.add(turns.get(++i));
             }
-            add(single, turn, results);
+            addSplitCalls(rewritten, turn, results);
         }
-        return single;
+        return rewritten;
     }
 
-    private static void add(List<ChatTurn> single, ChatTurn turn, List<ChatTurn> results) {
-        ChatTurn before = turn;
+    private static void addSplitCalls(
+            List<ChatTurn> rewritten, ChatTurn turn, List<ChatTurn> results) {
+        ChatTurn preamble = turn;
         for (ChatTurn.Call call : turn.calls()) {
-            single.add(
+            rewritten.add(
                     new ChatTurn(
-                            turn.role(), before.content(), List.of(call), "", before.thought()));
-            before = new ChatTurn(turn.role(), "");
-            List<ChatTurn> its =
+                            turn.role(),
+                            preamble.content(),
+                            List.of(call),
+                            "",
+                            preamble.reasoning()));
+            preamble = new ChatTurn(turn.role(), "");
+            List<ChatTurn> callResults =
                     results.stream().filter(result -> result.callId().equals(call.id())).toList();
-            single.addAll(its);
-            results.removeAll(its);
+            rewritten.addAll(callResults);
+            results.removeAll(callResults);
         }
-        single.addAll(results);
+        rewritten.addAll(results);
     }
 }

@@ -4,18 +4,21 @@ import coop.sahkar.worker.engine.Vocabulary;
 import java.util.List;
 
 /**
- * Tokens that end a generation: the model's own, and those that its caller names.
+ * The tokens that end a generation: the model's end-of-generation tokens and the request's stop
+ * tokens.
  *
- * @param from position of the first token that is not forced; none before it ends anything
+ * @param firstPosition position of the first token that is not forced; earlier tokens never end the
+ *     generation
  */
-record StopTokens(Vocabulary vocabulary, int from, List<Integer> named) {
+record StopTokens(Vocabulary vocabulary, int firstPosition, List<Integer> requested) {
     static StopTokens of(GenerationStart start, Vocabulary vocabulary) {
         int forced = start.sampling().forced().tokens().size();
         return new StopTokens(
-                vocabulary, start.prompt().length + forced, start.sampling().ends().tokens());
+                vocabulary, start.prompt().length + forced, start.sampling().stop().tokens());
     }
 
-    boolean has(int position, int token) {
-        return position >= from && (vocabulary.endsGeneration(token) || named.contains(token));
+    boolean stopsAt(int position, int token) {
+        return position >= firstPosition
+                && (vocabulary.isEndOfGeneration(token) || requested.contains(token));
     }
 }

@@ -12,9 +12,9 @@ import tools.jackson.core.StreamReadConstraints;
 import tools.jackson.core.json.JsonFactory;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Conversations and functions as the values that chat templates expect. */
+/** Converts conversations and tools to the values that chat templates expect. */
 final class TemplateValues {
-    /** Levels of arrays and objects in a schema or in arguments; as deep as templates print. */
+    /** Maximum nesting of a schema or of arguments; as deep as templates can print. */
     private static final int MAX_DEPTH = 30;
 
     private static final JsonMapper JSON =
@@ -29,23 +29,23 @@ final class TemplateValues {
 
     private TemplateValues() {}
 
-    /** How a template wants calls of functions to be given. */
+    /** How a template expects tool calls to be passed. */
     enum CallStyle {
-        /** Arguments as maps, ids with nine characters: some templates take no others. */
+        /** Arguments as maps, and nine-character ids, which some templates require. */
         PARSED,
-        /** Arguments as text. */
+        /** Arguments as a JSON string. */
         WRITTEN,
-        /** Ids that say the function's name, from which the model learns what it calls. */
+        /** Ids that contain the tool name, which is where the model reads the name from. */
         NAMED
     }
 
     /**
-     * The messages. Ids of calls are numbered anew.
+     * Converts the messages and renumbers the call ids.
      *
-     * @param inParts whether what they say is a list, of one text
+     * @param contentAsParts whether content is a list with one text part
      */
     static List<Map<String, Object>> messages(
-            List<ChatTurn> turns, CallStyle how, boolean inParts) {
+            List<ChatTurn> turns, CallStyle callStyle, boolean contentAsParts) {
         Map<String, String> ids = new HashMap<>();
         Map<String, String> names = new HashMap<>();
         List<Map<String, Object>> messages = new ArrayList<>(turns.size());
@@ -55,13 +55,13 @@ final class TemplateValues {
             message.put("role", turn.role());
             message.put(
                     "content",
-                    inParts
+                    contentAsParts
                             ? List.of(Map.of("type", "text", "text", turn.content()))
                             : turn.content());
-            if (!turn.thought().isEmpty()) {
-                message.put("reasoning_content", turn.thought());
-                if (turn.content().isBlank()) { // gpt-oss' template refuses to take both
-                    message.put("thinking", turn.thought());
+            if (!turn.reasoning().isEmpty()) {
+                message.put("reasoning_content", turn.reasoning());
+                if (turn.content().isBlank()) { // gpt-oss's template rejects both together
+                    message.put("thinking", turn.reasoning());
                 }
             }
             if (!turn.calls().isEmpty()) {
@@ -69,12 +69,12 @@ final class TemplateValues {
                 for (ChatTurn.Call call : turn.calls()) {
                     ids.put(
                             call.id(),
-                            how == CallStyle.NAMED
+                            callStyle == CallStyle.NAMED
                                     ? "functions.%s:%d".formatted(call.name(), callCount)
                                     : "call%05d".formatted(callCount));
                     callCount++;
                     names.put(call.id(), call.name());
-                    calls.add(call(call, ids.get(call.id()), how));
+                    calls.add(call(call, ids.get(call.id()), callStyle));
                 }
                 message.put("tool_calls", calls);
             }
@@ -87,33 +87,33 @@ final class TemplateValues {
         return messages;
     }
 
-    private static Map<String, Object> call(ChatTurn.Call call, String id, CallStyle how) {
+    private static Map<String, Object> call(ChatTurn.Call call, String id, CallStyle callStyle) {
         Map<String, Object> function = new LinkedHashMap<>();
         function.put("name", call.name());
         Map<?, ?> arguments = arguments(call.arguments());
-        function.put("arguments", how == CallStyle.WRITTEN ? json(arguments) : arguments);
-        Map<String, Object> whole = new LinkedHashMap<>();
-        whole.put("id", id);
-        whole.put("type", "function");
-        whole.put("function", function);
-        return whole;
+        function.put("arguments", callStyle == CallStyle.WRITTEN ? json(arguments) : arguments);
+        Map<String, Object> entry = new LinkedHashMap<>();
+        entry.put("id", id);
+        entry.put("type", "function");
+        entry.put("function", function);
+        return entry;
     }
 
-    /** Many templates take nothing but an object, which a call that was cut off has not. */
-    private static Map<?, ?> arguments(String written) {
-        return parsed(written) instanceof Map<?, ?> all
-                ? all
-                : written.isBlank() ? Map.of() : Map.of("arguments", written);
+    /** Always returns an object, as many templates require, even for a truncated call. */
+    private static Map<?, ?> arguments(String raw) {
+        return parse(raw) instanceof Map<?, ?> object
+                ? object
+                : raw.isBlank() ? Map.of() : Map.of("arguments", raw);
     }
 
-    /** The functions. */
+    /** Converts the tool definitions. */
     static List<Map<String, Object>> tools(List<Tool> tools) {
         List<Map<String, Object>> values = new ArrayList<>();
         for (Tool tool : tools) {
-            Map<String, Object> whole = new LinkedHashMap<>();
-            whole.put("type", "function");
-            whole.put("function", function(tool));
-            values.add(whole);
+            Map<String, Object> entry = new LinkedHashMap<>();
+            entry.put("type", "function");
+            entry.put("function", function(tool));
+            values.add(entry);
         }
         return values;
     }
@@ -125,28 +125,30 @@ final class TemplateValues {
         function.put("description", tool.description());
         function.put(
                 "parameters",
-                tool.parameters().isEmpty() ? Map.of("type", "object") : parsed(tool.parameters()));
+                tool.parameters().isEmpty() ? Map.of("type", "object") : parse(tool.parameters()));
         return function;
     }
 
-    /** A value in JSON, as templates write it. */
+    /** Serializes a value as JSON, the way templates do. */
     static String json(Object value) {
-        return Template.json(value, Limits.MAX_PROMPT_BYTES);
+        return Template.toJson(value, Limits.MAX_PROMPT_BYTES);
     }
 
-    /** Writes a value from {@link #parsed} as JSON again, without the templates' size limit. */
-    static String reserialized(Object value) {
+    /** Writes a value from {@link #parse} as JSON again, without the templates' size limit. */
+    static String reserialize(Object value) {
         return JSON.writeValueAsString(value);
     }
 
-    /** A piece of a text as it stands between the quotation marks of JSON. */
-    static String escaped(String text) {
+    /** Escapes text for use inside a JSON string. */
+    static String escape(String text) {
         String quoted = json(text);
         return quoted.substring(1, quoted.length() - 1);
     }
 
-    /** JSON as maps, lists and so on; what is no JSON stays text, as the model wrote it. */
-    static Object parsed(String json) {
+    /**
+     * Parses JSON into maps, lists and scalars; invalid JSON is returned as the original string.
+     */
+    static Object parse(String json) {
         try {
             Object value = JSON.readValue(json, Object.class);
             return value == null ? json : value;

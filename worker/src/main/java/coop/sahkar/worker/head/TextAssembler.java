@@ -6,92 +6,93 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * Turns committed tokens into text that may be shown. Owned by one thread.
+ * Turns committed tokens into text that can be sent to the client. Owned by one thread.
  *
- * <p>Works on bytes: since UTF-8 never has one character begin within another, a stop string is
- * found in the bytes exactly where it stands in the text, and what is cut before it is cut between
- * characters. Bytes wait as long as they may turn out to be the beginning of a stop string, or are
- * an unfinished character; never more than the longest stop string and three bytes.
+ * <p>Works on bytes: UTF-8 is self-synchronizing, so a stop string matches in the bytes exactly
+ * where it occurs in the text, on a character boundary. Bytes are held back while they could be the
+ * start of a stop string or are an incomplete character, but never more than the longest stop
+ * string plus three bytes.
  */
 public final class TextAssembler {
-    private final Detokenizer spelling;
+    private final Detokenizer detokenizer;
     private final byte[][] stops;
-    private long toSkip;
-    private byte[] held = new byte[64];
-    private int heldCount;
+    private long bytesToSkip;
+    private byte[] buffer = new byte[64];
+    private int buffered;
     private int stopBytes;
     private boolean stopped;
     private String stop = "";
 
-    /** The text of tokens that stand for the same wherever they are. */
+    /** Creates an assembler that uses each token's plain piece. */
     public TextAssembler(Vocabulary vocabulary, List<String> stops, long deliveredBytes) {
         this(vocabulary::piece, stops, deliveredBytes);
     }
 
     /**
-     * @param stops generation ends before the first of these that appears; none of them empty
-     * @param deliveredBytes how much of the text, as UTF-8, the reader has already
+     * Creates an assembler.
+     *
+     * @param stops non-empty strings; generation ends before the first occurrence of any
+     * @param deliveredBytes UTF-8 bytes of the text that the client already has
      */
-    TextAssembler(Detokenizer spelling, List<String> stops, long deliveredBytes) {
-        this.spelling = spelling;
+    TextAssembler(Detokenizer detokenizer, List<String> stops, long deliveredBytes) {
+        this.detokenizer = detokenizer;
         this.stops =
                 stops.stream()
                         .map(stop -> stop.getBytes(StandardCharsets.UTF_8))
                         .toArray(byte[][]::new);
-        this.toSkip = deliveredBytes;
+        this.bytesToSkip = deliveredBytes;
     }
 
     /**
-     * Takes the next token and returns what may be shown now: whole characters only, nothing that
-     * may be the beginning of a stop string, nothing that was delivered before.
+     * Consumes the next token and returns the text that is ready: only complete characters, without
+     * a possible start of a stop string or anything already delivered.
      */
     public String accept(int token) {
-        return stopped ? "" : take(spelling.next(token));
+        return stopped ? "" : process(detokenizer.next(token));
     }
 
-    private String take(byte[] piece) {
-        int searched = heldCount;
+    private String process(byte[] piece) {
+        int searched = buffered;
         append(piece);
         int from = findStop(searched);
         if (from >= 0) {
             stopped = true;
-            stop = new String(held, from, stopBytes, StandardCharsets.UTF_8);
-            heldCount = from;
-            return release(heldCount);
+            stop = new String(buffer, from, stopBytes, StandardCharsets.UTF_8);
+            buffered = from;
+            return release(buffered);
         }
-        return release(wholeCharacters(heldCount - possibleStop()));
+        return release(completeCharsLength(buffered - partialStopLength()));
     }
 
-    /** The stop string that has appeared; empty if none has. */
-    public String stop() {
+    /** The stop string that matched; empty if none has. */
+    public String matchedStop() {
         return stop;
     }
 
-    /** Whether a stop string has appeared; text from it on is never returned. */
-    public boolean stopped() {
+    /** True if a stop string has matched; it and any later text are never returned. */
+    public boolean isStopped() {
         return stopped;
     }
 
-    /**
-     * What was held back, once no more tokens come. What is left of an unfinished character becomes
-     * U+FFFD.
-     */
+    /** Returns the held-back text after the last token. An incomplete character becomes U+FFFD. */
     public String finish() {
-        String more = stopped ? "" : take(spelling.rest());
-        return more + release(heldCount);
+        String more = stopped ? "" : process(detokenizer.flush());
+        return more + release(buffered);
     }
 
     private void append(byte[] piece) {
-        if (heldCount + piece.length > held.length) {
-            held = Arrays.copyOf(held, Math.max(2 * held.length, heldCount + piece.length));
+        if (buffered + piece.length > buffer.length) {
+            buffer = Arrays.copyOf(buffer, Math.max(2 * buffer.length, buffered + piece.length));
         }
-        System.arraycopy(piece, 0, held, heldCount, piece.length);
-        heldCount += piece.length;
+        System.arraycopy(piece, 0, buffer, buffered, piece.length);
+        buffered += piece.length;
     }
 
-    /** Where the stop string begins that is complete first, behind {@code searched} bytes. */
+    /**
+     * The start of the first stop string that ends after {@code searched} bytes; -1 if none does.
+     */
     private int findStop(int searched) {
-        for (int end = searched + 1; end <= heldCount; end++) {
+        for (int end = searched + 1; end <= buffered; end++) {
             int longest = 0;
             for (byte[] stop : stops) {
                 if (stop.length > longest
@@ -108,12 +109,12 @@ public final class TextAssembler {
         return -1;
     }
 
-    /** Length of the longest end of the held bytes that a stop string begins with. */
-    private int possibleStop() {
+    /** The length of the longest buffer suffix that is a prefix of a stop string. */
+    private int partialStopLength() {
         int longest = 0;
         for (byte[] stop : stops) {
-            for (int n = Math.min(stop.length - 1, heldCount); n > longest; n--) {
-                if (matches(stop, heldCount - n, n)) {
+            for (int n = Math.min(stop.length - 1, buffered); n > longest; n--) {
+                if (matches(stop, buffered - n, n)) {
                     longest = n;
                     break;
                 }
@@ -122,20 +123,20 @@ public final class TextAssembler {
         return longest;
     }
 
-    private boolean matches(byte[] stop, int at, int count) {
-        return Arrays.equals(held, at, at + count, stop, 0, count);
+    private boolean matches(byte[] stop, int offset, int count) {
+        return Arrays.equals(buffer, offset, offset + count, stop, 0, count);
     }
 
-    /** The most of the first {@code count} held bytes that ends with a whole character. */
-    private int wholeCharacters(int count) {
+    /** The longest prefix of the first {@code count} bytes that ends on a character boundary. */
+    private int completeCharsLength(int count) {
         int begin = count - 1;
-        while (begin >= 0 && count - begin <= 3 && (held[begin] & 0xC0) == 0x80) {
+        while (begin >= 0 && count - begin <= 3 && (buffer[begin] & 0xC0) == 0x80) {
             begin--;
         }
         if (begin < 0 || count - begin > 3) {
             return count;
         }
-        int needed = charBytes(held[begin]);
+        int needed = charBytes(buffer[begin]);
         return count - begin < needed ? begin : count;
     }
 
@@ -154,20 +155,20 @@ public final class TextAssembler {
         if (count <= 0) {
             return "";
         }
-        String text = undelivered(new String(held, 0, count, StandardCharsets.UTF_8));
-        heldCount -= count;
-        System.arraycopy(held, count, held, 0, heldCount);
+        String text = skipDelivered(new String(buffer, 0, count, StandardCharsets.UTF_8));
+        buffered -= count;
+        System.arraycopy(buffer, count, buffer, 0, buffered);
         return text;
     }
 
-    // Counted in what was shown, in which a broken character has the three bytes of U+FFFD.
-    private String undelivered(String text) {
-        if (toSkip == 0) {
+    // Counts bytes of the decoded text, where a malformed character is the three bytes of U+FFFD.
+    private String skipDelivered(String text) {
+        if (bytesToSkip == 0) {
             return text;
         }
-        byte[] shown = text.getBytes(StandardCharsets.UTF_8);
-        int skip = (int) Math.min(toSkip, shown.length);
-        toSkip -= skip;
-        return new String(shown, skip, shown.length - skip, StandardCharsets.UTF_8);
+        byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
+        int skip = (int) Math.min(bytesToSkip, bytes.length);
+        bytesToSkip -= skip;
+        return new String(bytes, skip, bytes.length - skip, StandardCharsets.UTF_8);
     }
 }

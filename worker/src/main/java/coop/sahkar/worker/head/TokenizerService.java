@@ -18,7 +18,7 @@ import java.io.ByteArrayOutputStream;
 import java.nio.charset.StandardCharsets;
 import java.time.LocalDateTime;
 
-/** Answers what tokens a text has, and what text tokens have. Safe for many threads. */
+/** Handles tokenize and detokenize requests. Thread-safe. */
 final class TokenizerService {
     private final HeadHost host;
     private final SessionDirectory directory;
@@ -29,9 +29,9 @@ final class TokenizerService {
     }
 
     /**
-     * Cuts a text, or a conversation as the model's template writes it.
+     * Tokenizes a text, or a conversation rendered with the model's template.
      *
-     * @param now the date that some chat templates put in
+     * @param now the date that some chat templates insert
      */
     TokenizeReply tokenize(TokenizeRequest request, LocalDateTime now) {
         try {
@@ -48,7 +48,9 @@ final class TokenizerService {
             if (request.getWithText() && request.hasChat()) {
                 GenerateRequest chat =
                         GenerateRequest.newBuilder().setChat(request.getChat()).build();
-                reply.setText(PreparedRequest.text(chat, model, now, !request.getWithoutAnswer()));
+                reply.setText(
+                        PreparedRequest.chatPromptText(
+                                chat, model, now, !request.getWithoutAnswer()));
             }
             return reply.build();
         } catch (PreparedRequest.Rejected rejected) {
@@ -61,16 +63,16 @@ final class TokenizerService {
             throws PreparedRequest.Rejected {
         if (request.hasChat()) {
             GenerateRequest chat = GenerateRequest.newBuilder().setChat(request.getChat()).build();
-            requireSize(chat.getSerializedSize(), "messages");
+            checkSize(chat.getSerializedSize(), "messages");
             return PreparedRequest.prompt(chat, model, now, !request.getWithoutAnswer()).tokens();
         }
         String text = request.getText();
-        requireSize(text.getBytes(StandardCharsets.UTF_8).length, "prompt");
+        checkSize(text.getBytes(StandardCharsets.UTF_8).length, "prompt");
         return model.vocabulary()
                 .tokenize(text, request.getAddSpecial(), request.getParseSpecial());
     }
 
-    private static void requireSize(int bytes, String field) throws PreparedRequest.Rejected {
+    private static void checkSize(int bytes, String field) throws PreparedRequest.Rejected {
         if (bytes > Limits.MAX_TOKENIZE_BYTES) {
             throw rejected(
                     Problem.inField(
@@ -80,7 +82,6 @@ final class TokenizerService {
         }
     }
 
-    /** Joins tokens. */
     DetokenizeReply detokenize(DetokenizeRequest request) {
         try {
             Vocabulary vocabulary = model(request.getTicket()).vocabulary();
@@ -95,7 +96,7 @@ final class TokenizerService {
                                                     Integer.toUnsignedString(token),
                                                     vocabulary.size())));
                 }
-                bytes.writeBytes(vocabulary.written(token));
+                bytes.writeBytes(vocabulary.pieceWithSpecial(token));
                 if (bytes.size() > Limits.MAX_TOKENIZE_BYTES) {
                     throw rejected(
                             Problem.inField(
@@ -113,18 +114,18 @@ final class TokenizerService {
     }
 
     private HeadHost.HeadModel model(SignedTicket wire) throws PreparedRequest.Rejected {
-        return switch (directory.namedHead(wire)) {
+        return switch (directory.verifyHead(wire)) {
             case SessionDirectory.Invalid(Problem problem) -> throw rejected(problem);
             case SessionDirectory.Denied(_, Problem problem) -> throw rejected(problem);
             case SessionDirectory.Admitted(SealedTicket sealed) -> {
                 Ticket ticket = sealed.ticket();
                 yield host.find(ticket.modelId(), ticket.head().span())
-                        .orElseThrow(() -> rejected(notHere(ticket)));
+                        .orElseThrow(() -> rejected(headNotServed(ticket)));
             }
         };
     }
 
-    private static Problem notHere(Ticket ticket) {
+    private static Problem headNotServed(Ticket ticket) {
         return Problem.of(
                 Problem.Kind.MODEL_INCOMPLETE,
                 "Worker %s does not serve the head of model %s now; ask again."

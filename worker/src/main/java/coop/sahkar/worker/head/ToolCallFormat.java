@@ -10,11 +10,10 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * Formats of their own in which model families write calls of functions; {@link ToolCallTranslator}
- * reads them.
+ * The model-specific formats of tool calls, which {@link ToolCallTranslator} parses.
  *
- * <p>Each part is a regular expression in which a blank stands for any blanks or none, {@code NAME}
- * for a function's name, and {@code @} for what some families put before the names of tags.
+ * <p>Each part is a regular expression in which a space stands for optional whitespace, {@code
+ * NAME} for a tool name, and {@code @} for the tag prefix that some model families use.
  */
 @SuppressWarnings("ImmutableEnumChecker") // List.of is immutable
 enum ToolCallFormat {
@@ -28,10 +27,10 @@ enum ToolCallFormat {
             " (?:</(?:seed:)?tool_call>)?",
             " <parameter=([^>\\n]{1,128})>\\n?",
             "\\n?</parameter>(?= <(?:parameter=|/function>|/(?:seed:)?tool_call>))"
-                    // small models forget the tag now and then
+                    // small models sometimes omit the closing tag
                     + "|\\n(?=</function> </(?:seed:)?tool_call>)",
             " (?:</function>|(?=</(?:seed:)?tool_call>))"),
-    /** GLM and Laguna: the name, then keys and values in turns. */
+    /** GLM and Laguna: the name, then alternating keys and values. */
     KEYS_AND_VALUES(
             Arguments.VALUES,
             "<arg_key> </arg_key> <arg_value> </arg_value>",
@@ -108,7 +107,7 @@ enum ToolCallFormat {
             "call:(NAME) \\{",
             "",
             " (?:<tool_call\\|>)?"),
-    /** LFM2: a list of calls as in Python. */
+    /** LFM2: a list of calls in Python syntax. */
     PYTHON(
             Arguments.CODE,
             "<|tool_call_start|> <|tool_call_end|>",
@@ -119,83 +118,94 @@ enum ToolCallFormat {
 
     /** How arguments are written. */
     enum Arguments {
-        /** Each between marks of its own, texts as they are. */
+        /** Each value between its own delimiters; strings are unquoted. */
         VALUES,
-        /** All as one JSON object. */
+        /** One JSON object. */
         JSON,
-        /** All as {@link CodeArgumentParser} reads them. */
+        /** Source code syntax, parsed by {@link CodeArgumentParser}. */
         CODE
     }
 
-    /** Nothing is looked for; texts of this kind never come. */
-    private static final String NOTHING = "(?!)";
+    /** The pattern for parts that a format does not have. */
+    private static final String NEVER_MATCHES = "(?!)";
 
     final Arguments arguments;
 
     /** The special tokens that models have for this format. */
     final List<String> markers;
 
-    /** What begins a call, from before the first mark to before the arguments; group 1: name. */
+    /** Matches a call from its first marker up to its arguments; group 1 is the tool name. */
     final Pattern begin;
 
-    /** The same directly behind another call. */
+    /** Matches the start of a call that directly follows another. */
     final Pattern next;
 
-    /** What may stand behind a call. */
-    final Pattern behind;
+    /** Matches what may follow a call. */
+    final Pattern suffix;
 
-    /** What stands before a value; group 1: its key, group 2: whether it is a text, if said. */
+    /**
+     * Matches what precedes a value; group 1 is the key, optional group 2 whether it is a string.
+     */
     final Pattern key;
 
-    /** What stands behind a value. */
+    /** Matches the end of a value. */
     final Pattern valueEnd;
 
-    /** What stands behind all values. */
+    /** Matches the end of the arguments. */
     final Pattern end;
 
     ToolCallFormat(
             Arguments arguments,
             String markers,
-            String first,
+            String prefix,
             String function,
-            String between,
-            String behind) {
-        this(arguments, markers, first, function, between, behind, NOTHING, NOTHING, NOTHING);
+            String separator,
+            String suffix) {
+        this(
+                arguments,
+                markers,
+                prefix,
+                function,
+                separator,
+                suffix,
+                NEVER_MATCHES,
+                NEVER_MATCHES,
+                NEVER_MATCHES);
     }
 
     ToolCallFormat(
             Arguments arguments,
             String markers,
-            String first,
+            String prefix,
             String function,
-            String between,
-            String behind,
+            String separator,
+            String suffix,
             String key,
             String valueEnd,
             String end) {
         this.arguments = arguments;
         this.markers = List.of(markers.split(" ", -1));
-        this.begin = pattern(first + function);
-        this.next = pattern(between.isEmpty() ? NOTHING : between + function);
-        this.behind = pattern(behind);
+        this.begin = pattern(prefix + function);
+        this.next = pattern(separator.isEmpty() ? NEVER_MATCHES : separator + function);
+        this.suffix = pattern(suffix);
         this.key = pattern(key);
         this.valueEnd = pattern(valueEnd);
         this.end = pattern(end);
     }
 
     /** The formats for which a vocabulary has special tokens. */
-    static List<ToolCallFormat> in(Markers vocabulary) {
+    static List<ToolCallFormat> detect(Markers vocabulary) {
         return Stream.of(values())
                 .filter(format -> format.markers.stream().anyMatch(vocabulary::contains))
                 .toList();
     }
 
-    /** A pattern for UTF-8 whose bytes stand for a character each. */
+    /** Compiles a pattern for UTF-8 text that is stored with one char per byte. */
     private static Pattern pattern(String part) {
-        String whole =
+        String regex =
                 part.replace(" ", "\\s{0,16}")
                         .replace("NAME", Limits.TOOL_NAME)
                         .replace("@", "(?:｜DSML｜|minimax:|atem:)?");
-        return Pattern.compile(new String(whole.getBytes(UTF_8), ISO_8859_1));
+        return Pattern.compile(new String(regex.getBytes(UTF_8), ISO_8859_1));
     }
 }

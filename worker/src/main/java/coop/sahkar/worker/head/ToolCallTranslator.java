@@ -11,216 +11,224 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * An answer in which calls of functions stand between the tags of {@link
- * coop.sahkar.proto.CallSyntax#TAGGED}, whatever format the model writes them in. What only looks
- * like a call, or names a function that nobody offered, stays as it is.
+ * Translates a streamed completion so that its tool calls use {@link
+ * coop.sahkar.proto.CallSyntax#TAGGED}, whatever format the model writes. Text that only resembles
+ * a call, or names a tool that was not offered, passes through unchanged.
  *
- * <p>Bytes are taken for characters: marks are found in them just as well, and no character that is
- * cut in two needs care.
+ * <p>Strings in this class hold one byte of UTF-8 per char: markers match just as well, and
+ * characters split across tokens need no special handling.
  */
 @SuppressWarnings("JdkObsolete") // hitEnd: the text is a stream
 final class ToolCallTranslator implements Detokenizer {
     private enum State {
-        /** In text, in which a call may begin. */
+        /** In text, where a call may begin. */
         TEXT,
-        /** In a call, before a value or behind the last. */
+        /** In a call, before a value or after the last one. */
         KEY,
-        /** In a value that is a text. */
-        TEXT_VALUE,
-        /** In a value of another kind, or of one that only the whole shows. */
+        /** In a string value. */
+        STRING_VALUE,
+        /** In a value that is not a string, or whose type is known only once it is complete. */
         VALUE,
-        /** In arguments that are JSON already. */
+        /** In arguments that are already JSON. */
         JSON,
-        /** In arguments that are written as in a program. */
+        /** In arguments in source code syntax. */
         CODE,
-        /** Behind a call. */
-        BEHIND
+        /** After a call. */
+        AFTER_CALL
     }
 
-    private final Detokenizer spelling;
+    private final Detokenizer delegate;
     private final ToolCallFormat format;
     private final Map<String, ToolArgumentTypes> tools = new HashMap<>();
-    private final StringBuilder held = new StringBuilder();
-    private final StringBuilder said = new StringBuilder();
+    private final StringBuilder pending = new StringBuilder();
+    private final StringBuilder output = new StringBuilder();
     private State state = State.TEXT;
     private ToolArgumentTypes types = new ToolArgumentTypes(new Tool("", "", ""));
-    private JsonEnd json = new JsonEnd();
-    private CodeArgumentParser code = new CodeArgumentParser();
+    private JsonEnd jsonEnd = new JsonEnd();
+    private CodeArgumentParser codeParser = new CodeArgumentParser();
     private String key = "";
-    private boolean first;
+    private boolean firstArgument;
 
-    /** How far what is held has been searched for the end of a value. */
+    /** How much of the pending text has been searched for the end of a value. */
     private int searched;
 
     /**
-     * @param spelling the answer as the model writes it
-     * @param tools what may be called
+     * Wraps a detokenizer.
+     *
+     * @param delegate produces the completion as the model writes it
+     * @param tools the offered tools
      */
-    ToolCallTranslator(Detokenizer spelling, ToolCallFormat format, List<Tool> tools) {
-        this.spelling = spelling;
+    ToolCallTranslator(Detokenizer delegate, ToolCallFormat format, List<Tool> tools) {
+        this.delegate = delegate;
         this.format = format;
         tools.forEach(tool -> this.tools.put(tool.name(), new ToolArgumentTypes(tool)));
     }
 
     @Override
     public byte[] next(int token) {
-        return translated(spelling.next(token), false);
+        return translate(delegate.next(token), false);
     }
 
     @Override
-    public byte[] rest() {
-        return translated(spelling.rest(), true);
+    public byte[] flush() {
+        return translate(delegate.flush(), true);
     }
 
-    private byte[] translated(byte[] more, boolean last) {
-        held.append(new String(more, ISO_8859_1));
-        while (step(last)) {
+    private byte[] translate(byte[] input, boolean endOfStream) {
+        pending.append(new String(input, ISO_8859_1));
+        while (step(endOfStream)) {
             // Each step moves on to another state.
         }
-        byte[] all = said.toString().getBytes(ISO_8859_1);
-        said.setLength(0);
-        return all;
+        byte[] result = output.toString().getBytes(ISO_8859_1);
+        output.setLength(0);
+        return result;
     }
 
-    /** Whether there is more to do. */
-    private boolean step(boolean last) {
+    /** Processes the current state; true if it moved to another state. */
+    private boolean step(boolean endOfStream) {
         return switch (state) {
-            case TEXT -> text(last);
-            case KEY -> key(last);
-            case TEXT_VALUE -> textValue(last);
-            case VALUE -> value();
-            case JSON -> json();
-            case CODE -> code.read(held, said) && close("");
-            case BEHIND -> behind(last);
+            case TEXT -> readText(endOfStream);
+            case KEY -> readKey(endOfStream);
+            case STRING_VALUE -> readStringValue(endOfStream);
+            case VALUE -> readValue();
+            case JSON -> readJson();
+            case CODE -> codeParser.read(pending, output) && closeCall("");
+            case AFTER_CALL -> readAfterCall(endOfStream);
         };
     }
 
-    private boolean text(boolean last) {
-        Matcher begin = format.begin.matcher(held);
+    private boolean readText(boolean endOfStream) {
+        Matcher begin = format.begin.matcher(pending);
         int from = 0;
         while (begin.find(from)) {
-            String function = begin.group(1);
-            if (tools.containsKey(function)) {
+            String toolName = begin.group(1);
+            if (tools.containsKey(toolName)) {
                 int length = begin.end() - begin.start();
-                say(begin.start());
-                return open(function, length);
+                emit(begin.start());
+                return openCall(toolName, length);
             }
             from = begin.end();
         }
-        say(last ? held.length() : sure(format.begin, from));
+        emit(endOfStream ? pending.length() : safeLength(format.begin, from));
         return false;
     }
 
-    /** How far no match can begin, whatever comes. */
-    private int sure(Pattern pattern, int from) {
-        Matcher matcher = pattern.matcher(held);
-        int sure = from;
-        while (sure < held.length()) {
-            matcher.region(sure, held.length());
+    /** The length of the prefix in which no match can begin, whatever input follows. */
+    private int safeLength(Pattern pattern, int from) {
+        Matcher matcher = pattern.matcher(pending);
+        int index = from;
+        while (index < pending.length()) {
+            matcher.region(index, pending.length());
             if (!matcher.lookingAt() && matcher.hitEnd()) {
-                return sure;
+                return index;
             }
-            sure++;
+            index++;
         }
-        return sure;
+        return index;
     }
 
-    private void say(int length) {
-        said.append(held, 0, length);
-        held.delete(0, length);
+    private void emit(int length) {
+        output.append(pending, 0, length);
+        pending.delete(0, length);
     }
 
-    private boolean open(String function, int length) {
-        held.delete(0, length);
-        types = tools.getOrDefault(function, types);
-        first = true;
-        said.append("<tool_call>\n{\"name\": \"").append(function).append("\", \"arguments\": ");
+    private boolean openCall(String toolName, int length) {
+        pending.delete(0, length);
+        types = tools.getOrDefault(toolName, types);
+        firstArgument = true;
+        output.append("<tool_call>\n{\"name\": \"").append(toolName).append("\", \"arguments\": ");
         return switch (format.arguments) {
             case VALUES -> {
-                said.append('{');
+                output.append('{');
                 yield enter(State.KEY);
             }
             case JSON -> {
-                json = new JsonEnd();
+                jsonEnd = new JsonEnd();
                 yield enter(State.JSON);
             }
             case CODE -> {
-                said.append('{');
-                code = new CodeArgumentParser();
+                output.append('{');
+                codeParser = new CodeArgumentParser();
                 yield enter(State.CODE);
             }
         };
     }
 
-    private boolean key(boolean last) {
-        Matcher begin = format.key.matcher(held);
-        if (begin.lookingAt() && (last || !begin.hitEnd())) {
-            key = utf8(begin.group(1));
-            said.append(first ? "" : ", ").append(bytes(TemplateValues.json(key))).append(": ");
-            first = false;
-            boolean told = begin.groupCount() > 1 && begin.group(2) != null;
-            boolean text = told ? begin.group(2).equals("true") : types.isText(key);
-            held.delete(0, begin.end());
-            said.append(text ? "\"" : "");
+    private boolean readKey(boolean endOfStream) {
+        Matcher begin = format.key.matcher(pending);
+        if (begin.lookingAt() && (endOfStream || !begin.hitEnd())) {
+            key = decodeUtf8(begin.group(1));
+            output.append(firstArgument ? "" : ", ")
+                    .append(encodeUtf8(TemplateValues.json(key)))
+                    .append(": ");
+            firstArgument = false;
+            boolean typeDeclared = begin.groupCount() > 1 && begin.group(2) != null;
+            boolean isString = typeDeclared ? begin.group(2).equals("true") : types.isString(key);
+            pending.delete(0, begin.end());
+            output.append(isString ? "\"" : "");
             searched = 0;
-            return enter(text ? State.TEXT_VALUE : State.VALUE);
+            return enter(isString ? State.STRING_VALUE : State.VALUE);
         }
-        Matcher end = format.end.matcher(held);
+        Matcher end = format.end.matcher(pending);
         if (end.lookingAt()) {
-            held.delete(0, end.end());
-            return close("}");
+            pending.delete(0, end.end());
+            return closeCall("}");
         }
-        // What is neither ends the call, but for an answer that ends here: that was cut off.
-        return !last && !begin.hitEnd() && !end.hitEnd() && close("}");
+        // Anything else ends the call, unless the stream ends here, which means it was truncated.
+        return !endOfStream && !begin.hitEnd() && !end.hitEnd() && closeCall("}");
     }
 
-    private boolean textValue(boolean last) {
-        Matcher end = format.valueEnd.matcher(held);
+    private boolean readStringValue(boolean endOfStream) {
+        Matcher end = format.valueEnd.matcher(pending);
         boolean found = end.find();
-        int length = found ? end.start() : last ? held.length() : sure(format.valueEnd, 0);
-        said.append(TemplateValues.escaped(held.substring(0, length))).append(found ? "\"" : "");
-        held.delete(0, found ? end.end() : length);
+        int length =
+                found
+                        ? end.start()
+                        : endOfStream ? pending.length() : safeLength(format.valueEnd, 0);
+        output.append(TemplateValues.escape(pending.substring(0, length)))
+                .append(found ? "\"" : "");
+        pending.delete(0, found ? end.end() : length);
         return found && enter(State.KEY);
     }
 
-    private boolean value() {
-        Matcher end = format.valueEnd.matcher(held);
+    private boolean readValue() {
+        Matcher end = format.valueEnd.matcher(pending);
         if (!end.find(searched)) {
-            searched = sure(format.valueEnd, searched);
+            searched = safeLength(format.valueEnd, searched);
             return false;
         }
-        said.append(bytes(types.json(key, utf8(held.substring(0, end.start())))));
-        held.delete(0, end.end());
+        output.append(encodeUtf8(types.toJson(key, decodeUtf8(pending.substring(0, end.start())))));
+        pending.delete(0, end.end());
         return enter(State.KEY);
     }
 
-    private boolean json() {
-        int at = 0;
+    private boolean readJson() {
+        int length = 0;
         boolean closed = false;
-        while (at < held.length() && !closed) {
-            closed = json.closes(held.charAt(at++));
+        while (length < pending.length() && !closed) {
+            closed = jsonEnd.closes(pending.charAt(length++));
         }
-        say(at);
-        return closed && close("");
+        emit(length);
+        return closed && closeCall("");
     }
 
-    private boolean close(String brace) {
-        said.append(brace).append("}\n</tool_call>");
-        return enter(State.BEHIND);
+    private boolean closeCall(String brace) {
+        output.append(brace).append("}\n</tool_call>");
+        return enter(State.AFTER_CALL);
     }
 
-    private boolean behind(boolean last) {
-        Matcher next = format.next.matcher(held);
+    private boolean readAfterCall(boolean endOfStream) {
+        Matcher next = format.next.matcher(pending);
         if (next.lookingAt() && tools.containsKey(next.group(1))) {
-            said.append('\n');
-            return open(next.group(1), next.end());
+            output.append('\n');
+            return openCall(next.group(1), next.end());
         }
-        Matcher behind = format.behind.matcher(held);
-        boolean found = behind.lookingAt();
-        if (!last && (next.hitEnd() || behind.hitEnd())) {
+        Matcher suffix = format.suffix.matcher(pending);
+        boolean found = suffix.lookingAt();
+        if (!endOfStream && (next.hitEnd() || suffix.hitEnd())) {
             return false;
         }
-        held.delete(0, found ? behind.end() : 0);
+        pending.delete(0, found ? suffix.end() : 0);
         return enter(State.TEXT);
     }
 
@@ -229,11 +237,11 @@ final class ToolCallTranslator implements Detokenizer {
         return true;
     }
 
-    private static String utf8(String bytes) {
+    private static String decodeUtf8(String bytes) {
         return new String(bytes.getBytes(ISO_8859_1), UTF_8);
     }
 
-    private static String bytes(String text) {
-        return new String(text.getBytes(UTF_8), ISO_8859_1);
+    private static String encodeUtf8(String isString) {
+        return new String(isString.getBytes(UTF_8), ISO_8859_1);
     }
 }

@@ -11,8 +11,8 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds out whether a chat template knows functions, and how its model writes calls: it renders a
- * small conversation with a call and looks for everything in what comes out.
+ * Detects whether a chat template supports tools and how its model writes calls, by rendering a
+ * small conversation with a call and searching the output.
  */
 final class ToolProbe {
     private static final String FUNCTION = "probe_tool";
@@ -39,46 +39,44 @@ final class ToolProbe {
     private static final String VALUE =
             "\\s*:\\s*\\{\\s*\"probe_key\"\\s*:\\s*\"probe-of-value\"\\s*\\}";
 
-    /** As {@link HarmonyTranslator} reads it, which writes it between tags. */
-    private static final String CHANNELLED =
+    /** A Harmony call, which {@link HarmonyTranslator} translates to the tagged syntax. */
+    private static final String HARMONY_CALL =
             "to=functions\\.probe_tool.{0,64}<\\|message\\|>"
                     + "\\{\\s*\"probe_key\"\\s*:\\s*\"probe-of-value\"\\s*\\}";
 
-    /**
-     * What a call looks like that needs no {@link ToolCallFormat}; the first that is found counts.
-     */
+    /** Patterns for calls that need no {@link ToolCallFormat}; the first match wins. */
     private static final Map<CallSyntax, Pattern> CALLS =
             new EnumMap<>(
                     Map.of(
                             CallSyntax.TAGGED,
                             Pattern.compile(
                                     "<tool_call>\\s*%s\"arguments\"%s|%s"
-                                            .formatted(NAME, VALUE, CHANNELLED)),
+                                            .formatted(NAME, VALUE, HARMONY_CALL)),
                             CallSyntax.LISTED,
                             Pattern.compile(
                                     "\\[TOOL_CALLS\\]\\s*\\[\\s*" + NAME + "\"arguments\"" + VALUE),
                             CallSyntax.BARE,
                             Pattern.compile(NAME + "\"parameters\"" + VALUE)));
 
-    /** What {@link ToolCallTranslator} makes of the call. */
+    /** The probe call as {@link ToolCallTranslator} outputs it. */
     private static final Pattern TRANSLATED =
             Pattern.compile("<tool_call>\n" + NAME + "\"arguments\"" + VALUE + "}\n</tool_call>");
 
     private ToolProbe() {}
 
-    /** Null if the template knows no calls, or writes them in a way we do not know. */
+    /** Probes a template; null if it has no tool support or uses an unknown call format. */
     static @Nullable ToolSupport of(ChatTemplate template) {
-        for (TemplateValues.CallStyle calls : TemplateValues.CallStyle.values()) {
+        for (TemplateValues.CallStyle callStyle : TemplateValues.CallStyle.values()) {
             if (template.renderAsIs(
                                     TURNS,
                                     List.of(TOOL),
-                                    calls,
+                                    callStyle,
                                     true,
                                     ChatTemplate.PROBE_TIME,
                                     Map.of())
                             instanceof ChatTemplate.Rendered(String text, _, _)
                     && text.contains("probe-of-result")) {
-                ToolSupport found = in(text, calls);
+                ToolSupport found = detect(text, callStyle);
                 if (found != null) {
                     return found;
                 }
@@ -87,34 +85,34 @@ final class ToolProbe {
         return null;
     }
 
-    private static @Nullable ToolSupport in(String text, TemplateValues.CallStyle calls) {
-        boolean offers = text.contains(TOOL.description());
-        for (Map.Entry<CallSyntax, Pattern> way : CALLS.entrySet()) {
-            if (offers && way.getValue().matcher(text).find()) {
-                return new ToolSupport(way.getKey(), null, calls, true, "");
+    private static @Nullable ToolSupport detect(String text, TemplateValues.CallStyle callStyle) {
+        boolean listsTools = text.contains(TOOL.description());
+        for (Map.Entry<CallSyntax, Pattern> entry : CALLS.entrySet()) {
+            if (listsTools && entry.getValue().matcher(text).find()) {
+                return new ToolSupport(entry.getKey(), null, callStyle, true, "");
             }
         }
         for (ToolCallFormat format : ToolCallFormat.values()) {
             String example = example(text, format);
             if (!example.isEmpty()) {
-                return new ToolSupport(CallSyntax.TAGGED, format, calls, offers, example);
+                return new ToolSupport(CallSyntax.TAGGED, format, callStyle, listsTools, example);
             }
         }
         return null;
     }
 
-    /** The call as the template wrote it, with names for what it is about; empty if not found. */
+    /** The call as the template rendered it, with placeholder names; empty if not found. */
     private static String example(String text, ToolCallFormat format) {
         ToolCallTranslator translator =
                 new ToolCallTranslator(_ -> text.getBytes(UTF_8), format, List.of(TOOL));
         String translated =
-                new String(translator.next(0), UTF_8) + new String(translator.rest(), UTF_8);
+                new String(translator.next(0), UTF_8) + new String(translator.flush(), UTF_8);
         Matcher call = TRANSLATED.matcher(translated);
         if (!call.find()) {
             return "";
         }
-        int behind = translated.length() - call.end();
-        return text.substring(call.start(), text.length() - behind)
+        int suffixLength = translated.length() - call.end();
+        return text.substring(call.start(), text.length() - suffixLength)
                 .replace(FUNCTION, "NAME")
                 .replace("probe_key", "KEY")
                 .replace("probe-of-value", "VALUE");

@@ -4,18 +4,18 @@ import coop.sahkar.proto.CallSyntax;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a chat template knows of functions.
+ * A chat template's tool support.
  *
- * @param syntax how an answer's calls are told from its text
- * @param format the model's own format, in which a template writes calls and from which {@link
- *     ToolCallTranslator} makes that syntax; null if the syntax is the model's own
- * @param calls how the template takes calls
- * @param offers whether it tells the model what functions there are
+ * @param syntax how calls are distinguished from text in a completion
+ * @param format the model's native format, which the template writes and {@link ToolCallTranslator}
+ *     converts to {@code syntax}; null if no translation is needed
+ * @param callStyle how the template expects calls to be passed
+ * @param listsTools whether the template renders the tool definitions
  * @param example a call as the model writes it; empty if {@code format} is null
  */
 record ToolSupport(
         CallSyntax syntax,
         @Nullable ToolCallFormat format,
-        TemplateValues.CallStyle calls,
-        boolean offers,
+        TemplateValues.CallStyle callStyle,
+        boolean listsTools,
         String example) {}

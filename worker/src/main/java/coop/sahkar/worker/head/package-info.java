@@ -1,6 +1,6 @@
 /**
- * The head of a route: the generation that drives a session round the ring, token by token, and
- * turns what is committed into text.
+ * The head of a route: drives a session through the ring, token by token, and turns committed
+ * tokens into text.
  */
 @NullMarked
 package coop.sahkar.worker.head;

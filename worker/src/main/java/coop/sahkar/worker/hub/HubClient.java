@@ -18,16 +18,16 @@ import tools.jackson.core.JacksonException;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** The hub's public API, as far as finding a model's files takes it. */
+/** A client for the part of the Hugging Face Hub API that locates a model's files. */
 public final class HubClient {
-    private static final int TRIES = 5;
-    private static final int FIRST_PAUSE_MILLIS = 500;
-    private static final Duration ANSWER_TIME = Duration.ofSeconds(60);
+    private static final int MAX_ATTEMPTS = 5;
+    private static final int BASE_BACKOFF_MILLIS = 500;
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(60);
 
-    /** For names to take instead of a wrong one, which is told without them if need be. */
-    private static final Duration HINT_TIME = Duration.ofSeconds(15);
+    /** Timeout for suggesting alternative names; on expiry the error is reported without them. */
+    private static final Duration SUGGESTION_TIMEOUT = Duration.ofSeconds(15);
 
-    private static final int OTHERS = 3;
+    private static final int MAX_SUGGESTIONS = 3;
     private static final JsonMapper JSON = JsonMapper.builder().build();
     private static final Pattern SHA256 = Pattern.compile("[0-9a-f]{64}");
 
@@ -47,63 +47,62 @@ public final class HubClient {
     /**
      * Finds a model's files.
      *
-     * @throws HubException if there are none; it says what there is
+     * @throws HubException if there are none; the message lists what is available
      */
     public HubModel find(HubName name) throws IOException, InterruptedException {
-        JsonNode found =
-                ask(
+        JsonNode info =
+                getJson(
                         name,
                         "/api/models/%s/revision/%s?blobs=true"
-                                .formatted(name.repository(), encoded(name.revision())));
-        ModelSelector choices = new ModelSelector(name, files(found));
-        if (choices.none()) {
-            throw new HubException(noGguf(name));
+                                .formatted(name.repository(), encode(name.revision())));
+        ModelSelector choices = new ModelSelector(name, files(info));
+        if (choices.isEmpty()) {
+            throw new HubException(noGgufMessage(name));
         }
-        List<HubFile> files = choices.chosen().files();
-        Optional<HubFile> unmeasured = files.stream().filter(file -> file.bytes() < 1).findFirst();
-        if (unmeasured.isPresent()) {
+        List<HubFile> files = choices.select().files();
+        Optional<HubFile> withoutSize = files.stream().filter(file -> file.bytes() < 1).findFirst();
+        if (withoutSize.isPresent()) {
             throw new HubException(
                     "%s does not say how long %s is, as the hub does; take another mirror"
-                            .formatted(web.hub().address(), unmeasured.get().path()));
+                            .formatted(web.hub().address(), withoutSize.get().path()));
         }
-        String commit = found.path("sha").asString(name.revision());
-        String repository = found.path("id").asString(name.repository());
-        List<URI> addresses = new ArrayList<>();
+        String commit = info.path("sha").asString(name.revision());
+        String repository = info.path("id").asString(name.repository());
+        List<URI> urls = new ArrayList<>();
         for (HubFile file : files) {
-            addresses.add(
-                    at(
+            urls.add(
+                    hubUri(
                             "/%s/resolve/%s/%s"
                                     .formatted(
-                                            repository,
-                                            encoded(commit),
-                                            encodedPath(file.path()))));
+                                            repository, encode(commit), encodePath(file.path()))));
         }
-        String gated = found.path("gated").asString("false");
-        boolean restricted = !gated.equals("false") || found.path("private").asBoolean(false);
-        return new HubModel(repository, licence(found), restricted, files, addresses);
+        String gated = info.path("gated").asString("false");
+        boolean restricted = !gated.equals("false") || info.path("private").asBoolean(false);
+        return new HubModel(repository, licence(info), restricted, files, urls);
     }
 
-    private static List<HubFile> files(JsonNode found) {
+    private static List<HubFile> files(JsonNode info) {
         List<HubFile> files = new ArrayList<>();
-        for (JsonNode file : found.path("siblings")) {
-            JsonNode large = file.path("lfs");
-            String digest = large.path("sha256").asString(large.path("oid").asString(""));
+        for (JsonNode file : info.path("siblings")) {
+            JsonNode lfs = file.path("lfs");
+            String digest = lfs.path("sha256").asString(lfs.path("oid").asString(""));
             files.add(
                     new HubFile(
                             file.path("rfilename").asString(""),
-                            file.path("size").asLong(large.path("size").asLong(0)),
+                            file.path("size").asLong(lfs.path("size").asLong(0)),
                             SHA256.matcher(digest).matches() ? digest : ""));
         }
         return files;
     }
 
-    private static String licence(JsonNode found) {
-        JsonNode card = found.path("cardData");
-        String said = card.path("license_name").asString(card.path("license").asString(""));
-        if (!said.isEmpty()) {
-            return said;
+    private static String licence(JsonNode info) {
+        JsonNode modelCard = info.path("cardData");
+        String declared =
+                modelCard.path("license_name").asString(modelCard.path("license").asString(""));
+        if (!declared.isEmpty()) {
+            return declared;
         }
-        for (JsonNode tag : found.path("tags")) {
+        for (JsonNode tag : info.path("tags")) {
             String text = tag.asString("");
             if (text.startsWith("license:")) {
                 return text.substring("license:".length());
@@ -112,54 +111,58 @@ public final class HubClient {
         return "";
     }
 
-    /** Names repositories with GGUF files of the same model, if the hub knows some. */
-    private String noGguf(HubName name) throws InterruptedException {
-        String others = others("filter=" + encoded("base_model:quantized:" + name.repository()));
+    /**
+     * Builds an error message that suggests GGUF repositories of the same model, if there are any.
+     */
+    private String noGgufMessage(HubName name) throws InterruptedException {
+        String suggestions =
+                suggestRepositories(
+                        "filter=" + encode("base_model:quantized:" + name.repository()));
         return "hf.co/%s has no GGUF file, which is what pools serve; %s"
                 .formatted(
                         name.repository(),
-                        others.isEmpty()
+                        suggestions.isEmpty()
                                 ? "look at its page for quantized versions, or convert it with llama.cpp"
-                                : "take " + others);
+                                : "take " + suggestions);
     }
 
     /**
-     * Repositories with GGUF files whose names have a word in them, those first that are fetched
-     * most.
+     * Searches for GGUF repositories whose names contain a word, most downloaded first.
      *
-     * @return as a person may type them, with "or" between; empty if the hub names none now
+     * @return names as a user would type them, joined by "or"; empty if the search finds none or
+     *     fails
      */
-    public String similar(String word) throws InterruptedException {
-        return others("search=" + encoded(word));
+    public String findSimilar(String word) throws InterruptedException {
+        return suggestRepositories("search=" + encode(word));
     }
 
-    private String others(String which) throws InterruptedException {
-        List<String> others = new ArrayList<>();
+    private String suggestRepositories(String query) throws InterruptedException {
+        List<String> suggestions = new ArrayList<>();
         try {
-            URI found =
-                    at(
+            URI uri =
+                    hubUri(
                             "/api/models?filter=gguf&%s&sort=downloads&limit=%d"
-                                    .formatted(which, OTHERS));
-            HttpResponse<String> answer = follow(found, HINT_TIME);
-            for (JsonNode other : JSON.readTree(answer.body())) {
-                String id = other.path("id").asString("");
+                                    .formatted(query, MAX_SUGGESTIONS));
+            HttpResponse<String> response = getFollowingRedirects(uri, SUGGESTION_TIMEOUT);
+            for (JsonNode model : JSON.readTree(response.body())) {
+                String id = model.path("id").asString("");
                 if (!id.isEmpty()) {
-                    others.add("hf.co/" + id);
+                    suggestions.add("hf.co/" + id);
                 }
             }
         } catch (IOException | JacksonException e) {
-            others.clear(); // what they are named for is said without them
+            suggestions.clear(); // the error is reported without suggestions
         }
-        return String.join(" or ", others);
+        return String.join(" or ", suggestions);
     }
 
-    private JsonNode ask(HubName name, String path) throws IOException, InterruptedException {
-        HttpResponse<String> answer = get(at(path));
-        if (answer.statusCode() != 200) {
-            throw new HubException(refusal(name, answer));
+    private JsonNode getJson(HubName name, String path) throws IOException, InterruptedException {
+        HttpResponse<String> response = get(hubUri(path));
+        if (response.statusCode() != 200) {
+            throw new HubException(errorMessage(name, response));
         }
         try {
-            return JSON.readTree(answer.body());
+            return JSON.readTree(response.body());
         } catch (JacksonException e) {
             throw new HubException(
                     "%s does not answer as a model hub; is HF_ENDPOINT right?"
@@ -168,22 +171,25 @@ public final class HubClient {
         }
     }
 
-    private URI at(String path) {
+    private URI hubUri(String path) {
         return URI.create(web.hub().address() + path);
     }
 
-    private HttpResponse<String> get(URI address) throws IOException, InterruptedException {
+    private HttpResponse<String> get(URI uri) throws IOException, InterruptedException {
         for (int i = 1; ; i++) {
-            long pause = (long) FIRST_PAUSE_MILLIS << i;
+            long backoffMillis = (long) BASE_BACKOFF_MILLIS << i;
             try {
-                HttpResponse<String> answer = follow(address, ANSWER_TIME);
-                boolean passing = answer.statusCode() == 429 || answer.statusCode() >= 500;
-                if (!passing || i == TRIES) {
-                    return answer;
+                HttpResponse<String> response = getFollowingRedirects(uri, REQUEST_TIMEOUT);
+                boolean retryable = response.statusCode() == 429 || response.statusCode() >= 500;
+                if (!retryable || i == MAX_ATTEMPTS) {
+                    return response;
                 }
-                pause = Math.max(pause, RetryAfter.asked(answer.headers(), time.now()).toMillis());
+                backoffMillis =
+                        Math.max(
+                                backoffMillis,
+                                RetryAfter.parse(response.headers(), time.now()).toMillis());
             } catch (IOException e) {
-                if (i == TRIES) {
+                if (i == MAX_ATTEMPTS) {
                     throw new HubException(
                             "%s cannot be reached: %s; try again later, or name a mirror by HF_ENDPOINT"
                                     .formatted(
@@ -192,68 +198,69 @@ public final class HubClient {
                             e);
                 }
             }
-            time.sleep(pause, TimeUnit.MILLISECONDS);
+            time.sleep(backoffMillis, TimeUnit.MILLISECONDS);
         }
     }
 
-    private HttpResponse<String> follow(URI address, Duration timeout)
+    private HttpResponse<String> getFollowingRedirects(URI uri, Duration timeout)
             throws IOException, InterruptedException {
-        URI at = address;
+        URI current = uri;
         for (int i = 0; i <= WebClient.MAX_REDIRECTS; i++) {
-            HttpResponse<String> answer =
-                    web.client()
+            HttpResponse<String> response =
+                    web.httpClient()
                             .send(
-                                    web.request(at)
+                                    web.newRequest(current)
                                             .timeout(timeout.multipliedBy(time.timeoutFactor()))
                                             .build(),
                                     HttpResponse.BodyHandlers.ofString());
-            Optional<URI> next = WebClient.redirect(at, answer.statusCode(), answer.headers());
+            Optional<URI> next =
+                    WebClient.redirectTarget(current, response.statusCode(), response.headers());
             if (next.isEmpty()) {
-                return answer;
+                return response;
             }
-            at = next.get();
+            current = next.get();
         }
-        throw new HubException(
-                address + " redirects in circles; name another mirror by HF_ENDPOINT");
+        throw new HubException(uri + " redirects in circles; name another mirror by HF_ENDPOINT");
     }
 
-    private String refusal(HubName name, HttpResponse<String> answer) throws InterruptedException {
-        String code = answer.headers().firstValue("X-Error-Code").orElse("");
-        int status = answer.statusCode();
+    private String errorMessage(HubName name, HttpResponse<String> response)
+            throws InterruptedException {
+        String code = response.headers().firstValue("X-Error-Code").orElse("");
+        int status = response.statusCode();
         if (code.equals("RevisionNotFound")) {
             return "hf.co/%s has no revision %s; name it without one for the newest"
                     .formatted(name.repository(), name.revision());
         }
         if (code.equals("GatedRepo")) {
-            return restricted(name.repository());
+            return gatedMessage(name.repository());
         }
         if (status == 401 || status == 403 || status == 404) {
-            String others = similar(name.repository().replaceFirst(".*/", ""));
+            String suggestions = findSimilar(name.repository().replaceFirst(".*/", ""));
             return "there is no hf.co/%s that can be seen %s; %s, or name the token of an account that sees it by HF_TOKEN"
                     .formatted(
                             name.repository(),
                             web.hub().token().isEmpty() ? "without an account" : "with HF_TOKEN",
-                            others.isEmpty() ? "check the name" : "take " + others);
+                            suggestions.isEmpty() ? "check the name" : "take " + suggestions);
         }
         return "%s answered with HTTP status %d; try again later"
                 .formatted(web.hub().address(), status);
     }
 
-    /** What to do about a model that only some accounts may fetch. */
-    public String restricted(String repository) {
+    /** The error message for a gated model. */
+    public String gatedMessage(String repository) {
         return "hf.co/%s is given only to those who accepted its terms: do so at %s/%s, and name your account's token by HF_TOKEN"
                 .formatted(repository, web.hub().address(), repository);
     }
 
-    private static String encodedPath(String path) {
+    private static String encodePath(String path) {
         List<String> parts = new ArrayList<>();
         for (String part : path.split("/", -1)) {
-            parts.add(encoded(part));
+            parts.add(encode(part));
         }
         return String.join("/", parts);
     }
 
-    private static String encoded(String text) {
+    private static String encode(String text) {
         return URLEncoder.encode(text, StandardCharsets.UTF_8).replace("+", "%20");
     }
 }

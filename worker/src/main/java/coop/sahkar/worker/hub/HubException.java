@@ -3,7 +3,7 @@ package coop.sahkar.worker.hub;
 import java.io.IOException;
 import java.io.Serial;
 
-/** The hub has no such model, or does not answer. The message says why and what to do. */
+/** The hub has no such model or does not respond. The message gives the cause and a remedy. */
 public final class HubException extends IOException {
     @Serial private static final long serialVersionUID = 1L;
 

@@ -1,14 +1,14 @@
 package coop.sahkar.worker.hub;
 
 /**
- * A file of a repository.
+ * A file in a hub repository.
  *
- * @param path from the repository's top
- * @param bytes its length
- * @param sha256 64 lower-case hex digits; empty if the hub does not say
+ * @param path relative to the repository root
+ * @param bytes file size
+ * @param sha256 64 lower-case hex digits; empty if the hub does not provide it
  */
 public record HubFile(String path, long bytes, String sha256) {
-    /** The path without its folders. */
+    /** The file name without directories. */
     String name() {
         return path.substring(path.lastIndexOf('/') + 1);
     }

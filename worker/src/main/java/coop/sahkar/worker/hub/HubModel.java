@@ -4,26 +4,26 @@ import java.net.URI;
 import java.util.List;
 
 /**
- * A model at the hub, as it was at one commit.
+ * A hub model at one commit.
  *
  * @param repository {@code USER/REPO}
- * @param licence as its page says it; empty if it does not
- * @param restricted whether only some accounts may fetch it
- * @param files in their order; mostly one
- * @param addresses of the files, which stay what they are when the repository changes
+ * @param licence from the model card; empty if none is given
+ * @param restricted whether the repository is gated or private
+ * @param files in order; most models have one
+ * @param urls download URLs of the files, pinned to the commit
  */
 public record HubModel(
         String repository,
         String licence,
         boolean restricted,
         List<HubFile> files,
-        List<URI> addresses) {
+        List<URI> urls) {
     public HubModel {
         files = List.copyOf(files);
-        addresses = List.copyOf(addresses);
+        urls = List.copyOf(urls);
     }
 
-    /** How long all files are together. */
+    /** The total size of all files. */
     public long bytes() {
         return files.stream().mapToLong(HubFile::bytes).sum();
     }

@@ -12,10 +12,10 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 
-/** The models that a repository's GGUF files are, and which of them is meant. */
+/** Groups a repository's GGUF files into models and selects the one that the user named. */
 final class ModelSelector {
-    /** What people take who say nothing, the first that is there. */
-    private static final List<String> USUAL =
+    /** Defaults when no quantization is given; the first one available wins. */
+    private static final List<String> PREFERRED_QUANTIZATIONS =
             List.of(
                     "Q4_K_M",
                     "UD-Q4_K_M",
@@ -37,7 +37,7 @@ final class ModelSelector {
                     "F16",
                     "F32");
 
-    /** One model: its files, in order. */
+    /** One model and its files, in order. */
     record Candidate(String quantization, List<HubFile> files) {
         Candidate {
             files = List.copyOf(files);
@@ -48,14 +48,14 @@ final class ModelSelector {
         }
     }
 
-    /** Behind all ranks. */
-    private static final int MEANT_BY_NOTHING = 9;
+    /** Worse than every real rank. */
+    private static final int NO_MATCH = 9;
 
     private final HubName name;
-    private final List<Candidate> all = new ArrayList<>();
+    private final List<Candidate> candidates = new ArrayList<>();
     private final List<Candidate> sidecars = new ArrayList<>();
 
-    /** Sorts a repository's files. */
+    /** Groups a repository's files into models and sidecars. */
     ModelSelector(HubName name, List<HubFile> files) {
         this.name = name;
         Map<String, List<HubFile>> parts = new LinkedHashMap<>();
@@ -69,158 +69,163 @@ final class ModelSelector {
             }
         }
         Set<String> models = Sidecars.models(bytes);
-        parts.forEach((path, own) ->
-                (models.contains(path) ? all : sidecars)
-                        .add(new Candidate(GgufFileName.quantization(path), own)));
+        parts.forEach((path, partFiles) ->
+                (models.contains(path) ? candidates : sidecars)
+                        .add(new Candidate(GgufFileName.quantization(path), partFiles)));
     }
 
-    /** Whether the repository has no GGUF file at all. */
-    boolean none() {
-        return all.isEmpty() && sidecars.isEmpty();
+    /** True if the repository has no GGUF file. */
+    boolean isEmpty() {
+        return candidates.isEmpty() && sidecars.isEmpty();
     }
 
     /**
-     * The one that is meant.
+     * Returns the model that the name refers to.
      *
-     * @throws HubException if that is none, or more than one; it lists those there are
+     * @throws HubException if none or several match; the message lists the alternatives
      */
-    Candidate chosen() throws HubException {
+    Candidate select() throws HubException {
         for (Candidate sidecar : sidecars) {
             if (sidecar.path().equalsIgnoreCase(name.path())) {
-                return complete(sidecar); // Named explicitly: its header decides.
+                return withAllParts(sidecar); // Named explicitly: its header decides.
             }
         }
-        if (all.isEmpty()) {
+        if (candidates.isEmpty()) {
             throw new HubException(
                     "hf.co/%s has only draft models, projectors or importance matrices (%s); name the repository of the model itself"
                             .formatted(name.repository(), paths(sidecars)));
         }
-        List<Candidate> fitting = name.path().isEmpty() ? all : underPath();
+        List<Candidate> matches = name.path().isEmpty() ? candidates : matchPath();
         if (!name.quantization().isEmpty()) {
-            fitting = quantized(fitting, name.quantization());
+            matches = matchQuantization(matches, name.quantization());
         }
-        if (fitting.size() > 1) {
-            fitting = withoutVariants(usual(fitting));
+        if (matches.size() > 1) {
+            matches = withoutVariants(preferred(matches));
         }
-        if (fitting.size() > 1) {
+        if (matches.size() > 1) {
             throw new HubException(
                     "hf.co/%s has several such models; name one: %s"
-                            .formatted(name.repository(), paths(fitting)));
+                            .formatted(name.repository(), paths(matches)));
         }
-        return complete(fitting.getFirst());
+        return withAllParts(matches.getFirst());
     }
 
-    private List<Candidate> underPath() throws HubException {
+    private List<Candidate> matchPath() throws HubException {
         String path = name.path();
         String first = PartName.of(path).map(part -> part.part(1)).orElse(path);
         List<Candidate> found =
-                all.stream()
-                        .filter(one ->
-                                one.path().equalsIgnoreCase(path)
-                                        || PartName.of(one.path())
+                candidates.stream()
+                        .filter(option ->
+                                option.path().equalsIgnoreCase(path)
+                                        || PartName.of(option.path())
                                                 .map(part -> part.part(1).equalsIgnoreCase(first))
                                                 .orElse(false)
-                                        || one.path().startsWith(path + "/"))
+                                        || option.path().startsWith(path + "/"))
                         .toList();
         if (found.isEmpty()) {
-            found = called(all, path);
+            found = bestMatches(candidates, path);
         }
         if (found.isEmpty()) {
             throw new HubException(
                     "hf.co/%s has no GGUF file %s; it has %s"
-                            .formatted(name.repository(), path, paths(all)));
+                            .formatted(name.repository(), path, paths(candidates)));
         }
         return found;
     }
 
-    private List<Candidate> quantized(List<Candidate> among, String wanted) throws HubException {
-        List<Candidate> found = called(among, wanted);
+    private List<Candidate> matchQuantization(List<Candidate> options, String wanted)
+            throws HubException {
+        List<Candidate> found = bestMatches(options, wanted);
         if (!found.isEmpty()) {
             return found;
         }
         throw new HubException(
                 "hf.co/%s has no %s; it has %s"
-                        .formatted(name.repository(), wanted, quantizations(among)));
+                        .formatted(name.repository(), wanted, quantizations(options)));
     }
 
-    /** Those that a word means: {@code q4_k_m}, {@code Q4}, or a file's name. */
-    private static List<Candidate> called(List<Candidate> among, String word) {
-        String asked = plain(word);
+    /** The best matches for a query such as {@code q4_k_m}, {@code Q4} or a file name. */
+    private static List<Candidate> bestMatches(List<Candidate> options, String query) {
+        String normalizedQuery = normalize(query);
         TreeMap<Integer, List<Candidate>> ranked = new TreeMap<>();
-        for (Candidate one : among) {
-            ranked.computeIfAbsent(rank(one, asked), _ -> new ArrayList<>()).add(one);
+        for (Candidate option : options) {
+            ranked.computeIfAbsent(rank(option, normalizedQuery), _ -> new ArrayList<>())
+                    .add(option);
         }
-        ranked.remove(MEANT_BY_NOTHING);
+        ranked.remove(NO_MATCH);
         return ranked.isEmpty() ? List.of() : ranked.firstEntry().getValue();
     }
 
-    /** How well a word says which one is meant, best first. */
-    private static int rank(Candidate one, String asked) {
-        String label = plain(one.quantization());
-        if (asked.isEmpty()) {
-            return MEANT_BY_NOTHING;
+    /** Ranks how well a query matches a model; lower is better. */
+    private static int rank(Candidate option, String normalizedQuery) {
+        String label = normalize(option.quantization());
+        if (normalizedQuery.isEmpty()) {
+            return NO_MATCH;
         }
-        return label.equals(asked)
+        return label.equals(normalizedQuery)
                 ? 0
-                : label.equals("UD" + asked)
+                : label.equals("UD" + normalizedQuery)
                         ? 1
-                        : plain(one.path()).equals(asked)
+                        : normalize(option.path()).equals(normalizedQuery)
                                 ? 2
-                                : label.replaceFirst("^UD", "").startsWith(asked)
-                                                || label.startsWith(asked)
+                                : label.replaceFirst("^UD", "").startsWith(normalizedQuery)
+                                                || label.startsWith(normalizedQuery)
                                         ? 3
-                                        : MEANT_BY_NOTHING;
+                                        : NO_MATCH;
     }
 
-    /** Letters and digits, which people set apart in many ways. */
-    private static String plain(String name) {
+    /** Reduces a name to upper-case letters and digits, because users vary the separators. */
+    private static String normalize(String name) {
         return name.toUpperCase(Locale.ROOT)
                 .replaceFirst("\\.GGUF$", "")
                 .replaceAll("[^A-Z0-9]", "")
                 .replaceFirst("^FP(?=\\d)", "F");
     }
 
-    private static List<Candidate> usual(List<Candidate> among) {
-        for (String label : USUAL) {
+    private static List<Candidate> preferred(List<Candidate> options) {
+        for (String label : PREFERRED_QUANTIZATIONS) {
             List<Candidate> found =
-                    among.stream().filter(one -> one.quantization().equals(label)).toList();
+                    options.stream().filter(option -> option.quantization().equals(label)).toList();
             if (!found.isEmpty()) {
                 return found;
             }
         }
-        return among;
+        return options;
     }
 
     /** Prefers {@code X-Q4_K_M.gguf} to {@code X-Q4_K_M-imatrix.gguf} and the like. */
-    private static List<Candidate> withoutVariants(List<Candidate> among) {
-        List<Candidate> plain =
-                among.stream().filter(one -> !Sidecars.hasKeyword(one.path())).toList();
-        return plain.isEmpty() ? among : plain;
+    private static List<Candidate> withoutVariants(List<Candidate> options) {
+        List<Candidate> withoutKeyword =
+                options.stream().filter(option -> !Sidecars.hasKeyword(option.path())).toList();
+        return withoutKeyword.isEmpty() ? options : withoutKeyword;
     }
 
-    private static String quantizations(List<Candidate> among) {
+    private static String quantizations(List<Candidate> options) {
         List<String> labels =
-                among.stream()
-                        .map(one -> one.quantization().isEmpty() ? one.path() : one.quantization())
+                options.stream()
+                        .map(option ->
+                                option.quantization().isEmpty()
+                                        ? option.path()
+                                        : option.quantization())
                         .distinct()
                         .toList();
         return String.join(", ", labels);
     }
 
-    private static String paths(List<Candidate> among) {
-        return String.join(", ", among.stream().map(Candidate::path).toList());
+    private static String paths(List<Candidate> options) {
+        return String.join(", ", options.stream().map(Candidate::path).toList());
     }
 
-    /** Its files in order, none missing. */
-    private static Candidate complete(Candidate choice) throws HubException {
-        Optional<PartName> part = PartName.of(choice.path());
+    /** Orders a model's parts and checks that none is missing. */
+    private static Candidate withAllParts(Candidate candidate) throws HubException {
+        Optional<PartName> part = PartName.of(candidate.path());
         if (part.isEmpty()) {
-            return choice;
+            return candidate;
         }
         List<HubFile> ordered = new ArrayList<>();
         List<String> missing = new ArrayList<>();
-        for (String path : part.get().all()) {
-            choice.files().stream()
+        for (String path : part.get().allParts()) {
+            candidate.files().stream()
                     .filter(file -> file.path().equalsIgnoreCase(path))
                     .findFirst()
                     .ifPresentOrElse(ordered::add, () -> missing.add(path));
@@ -230,6 +235,6 @@ final class ModelSelector {
                     "the model lacks files at the hub: %s; take another"
                             .formatted(String.join(", ", missing)));
         }
-        return new Candidate(choice.quantization(), ordered);
+        return new Candidate(candidate.quantization(), ordered);
     }
 }

@@ -1,4 +1,4 @@
-/** Finding a model's files at a model hub, by name. */
+/** Resolves a model name to its files on a model hub such as Hugging Face. */
 @NullMarked
 package coop.sahkar.worker.hub;
 

@@ -14,11 +14,11 @@ import java.lang.invoke.MethodHandle;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 
-/** llama.cpp b4916, the build inside {@code de.kherud:llama} 4.2.0. */
+/** The ABI of llama.cpp b4916, the build inside {@code de.kherud:llama} 4.2.0. */
 final class AbiB4916 extends LlamaAbi {
-    private static final ReentrantLock TURN = new ReentrantLock();
+    private static final ReentrantLock DECODE_LOCK = new ReentrantLock();
 
-    private static final long MOST_SPINNING_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long MAX_SPIN_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
     private static final StructLayout MODEL_PARAMS =
             structLayout(
@@ -106,33 +106,33 @@ final class AbiB4916 extends LlamaAbi {
     }
 
     @Override
-    boolean knowsModel(Struct params) {
-        return super.knowsModel(params)
+    boolean hasExpectedModelDefaults(Struct params) {
+        return super.hasExpectedModelDefaults(params)
                 && params.getInt("n_gpu_layers") == 0
                 && params.getBool("use_mmap") == 1
                 && params.getBool("use_mlock") == 0;
     }
 
     @Override
-    boolean knowsContext(Struct params) {
-        return super.knowsContext(params)
+    boolean hasExpectedContextDefaults(Struct params) {
+        return super.hasExpectedContextDefaults(params)
                 && params.getFloat("defrag_thold") == -1f
                 && params.getBool("logits_all") == 0
                 && params.getBool("flash_attn") == 0;
     }
 
     @Override
-    void fillModel(Struct params, int gpuLayers) {
-        super.fillModel(params, gpuLayers);
-        // b4916 rearranges Q4_0 for the processor in a copy; a mapped file would count once more.
+    void setModelParams(Struct params, int gpuLayers) {
+        super.setModelParams(params, gpuLayers);
+        // b4916 repacks Q4_0 weights into a copy for the CPU, so mmap would count the memory twice.
         params.set("use_mmap", false);
     }
 
     @Override
-    void fillContext(Struct params, ContextConfig wish) {
-        // Only recurrent models, which are refused, have as many sequences as this says. Others
-        // have that many rows of logits cleared before each batch: at the tail of a small model
-        // that took half a millisecond of each token.
+    void setContextParams(Struct params, ContextConfig config) {
+        // Only recurrent models, which are rejected, are limited to n_seq_max sequences. For other
+        // models it is the number of logit rows cleared before each batch, which costs half a
+        // millisecond per token at the tail of a small model.
         params.set("n_seq_max", 1);
     }
 
@@ -144,38 +144,39 @@ final class AbiB4916 extends LlamaAbi {
     /**
      * {@inheritDoc}
      *
-     * <p>One at a time in the whole process: b4916 counts the parts of a matrix product in a static
-     * variable (tinyBLAS), so two contexts that compute at once skip parts and give wrong numbers.
+     * <p>Serialized across the process: b4916 (tinyBLAS) counts the chunks of a matrix product in a
+     * static variable, so concurrent contexts skip chunks and produce wrong results.
      */
     @Override
     int decode(ContextBindings calls, MemorySegment context, MemorySegment batch) {
-        TURN.lock();
+        DECODE_LOCK.lock();
         try {
             return super.decode(calls, context, batch);
         } finally {
-            TURN.unlock();
+            DECODE_LOCK.unlock();
         }
     }
 
-    /** {@inheritDoc} Others may compute until its input has come. */
+    /** {@inheritDoc} Other contexts may compute until the input arrives. */
     @Override
-    int decodeLate(ContextBindings calls, MemorySegment context, MemorySegment batch) {
+    int decodeDeferred(ContextBindings calls, MemorySegment context, MemorySegment batch) {
         try {
-            return super.decodeLate(calls, context, batch);
+            return super.decodeDeferred(calls, context, batch);
         } finally {
-            if (TURN.isHeldByCurrentThread()) {
-                TURN.unlock();
+            if (DECODE_LOCK.isHeldByCurrentThread()) {
+                DECODE_LOCK.unlock();
             }
         }
     }
 
     @Override
-    void beforeComputing() {
-        // Whoever passed the input on is about to leave: to sleep would take longer.
-        long began = Time.system().nanoTime();
-        while (!TURN.tryLock()) {
-            if (Time.system().nanoTime() - began > MOST_SPINNING_NANOS) {
-                TURN.lock();
+    void onDeferredInput() {
+        // The thread that delivered the input is about to unlock, so spinning is faster than
+        // parking.
+        long startNanos = Time.system().nanoTime();
+        while (!DECODE_LOCK.tryLock()) {
+            if (Time.system().nanoTime() - startNanos > MAX_SPIN_NANOS) {
+                DECODE_LOCK.lock();
                 return;
             }
             Thread.onSpinWait();
@@ -192,7 +193,7 @@ final class AbiB4916 extends LlamaAbi {
         try {
             return (boolean) isRecurrent.invokeExact(model);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -204,16 +205,16 @@ final class AbiB4916 extends LlamaAbi {
                 throw new IllegalStateException("llama.cpp cannot truncate this model's state");
             }
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     @Override
-    int[] stateHead() {
+    int[] stateHeader() {
         return new int[0];
     }
 
-    /** The position, and how many sequences it is of besides: 0. */
+    /** A cell's position and its sequence count, which is 0. */
     @Override
     long cellBytes() {
         return 2L * Integer.BYTES;
@@ -224,7 +225,7 @@ final class AbiB4916 extends LlamaAbi {
         try {
             copy.invokeExact(context, from, to, first, end);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -234,13 +235,13 @@ final class AbiB4916 extends LlamaAbi {
         try {
             return (MemorySegment) penalties.invokeExact(window, repetition, frequency, presence);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** This release documents 1 and answers -3. */
+    /** This release documents 1 but returns -3. */
     @Override
-    boolean meansNoRoom(int code) {
+    boolean isKvCacheFull(int code) {
         return code == 1 || code == -3;
     }
 
@@ -251,7 +252,7 @@ final class AbiB4916 extends LlamaAbi {
             update.invokeExact(context);
             return true;
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 }

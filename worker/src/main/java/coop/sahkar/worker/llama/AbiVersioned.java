@@ -10,17 +10,17 @@ import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 
 /**
- * The releases of llama.cpp that bear a version: from v0.5 on. They differ in their parameters
- * only.
+ * The ABI of versioned llama.cpp releases (v0.5 and later), which differ only in their parameter
+ * structs.
  */
 final class AbiVersioned extends LlamaAbi {
-    /** In {@code enum llama_load_mode}. */
-    private static final int READ = 0;
+    /** A value of {@code enum llama_load_mode}. */
+    private static final int LOAD_MODE_READ = 0;
 
-    /** A list of devices that ends at once. */
-    private static final MemorySegment NO_CARD = Arena.global().allocate(ADDRESS);
+    /** An empty, NULL-terminated device list. */
+    private static final MemorySegment NO_DEVICES = Arena.global().allocate(ADDRESS);
 
-    private static final int STATE_MARK = 0xaf143cd8;
+    private static final int STATE_MAGIC = 0xaf143cd8;
 
     private static final int MAX_SEQUENCES = 256;
 
@@ -58,8 +58,8 @@ final class AbiVersioned extends LlamaAbi {
     }
 
     @Override
-    boolean knowsModel(Struct params) {
-        return super.knowsModel(params)
+    boolean hasExpectedModelDefaults(Struct params) {
+        return super.hasExpectedModelDefaults(params)
                 && params.getPointer("tensor_buft_overrides") == 0
                 && params.getInt("main_gpu") == 0
                 && params.getBool("use_extra_bufts") == 1
@@ -67,8 +67,8 @@ final class AbiVersioned extends LlamaAbi {
     }
 
     @Override
-    boolean knowsContext(Struct params) {
-        return super.knowsContext(params)
+    boolean hasExpectedContextDefaults(Struct params) {
+        return super.hasExpectedContextDefaults(params)
                 && params.getInt("flash_attn_type") == -1
                 && params.getBool("swa_full") == 1
                 && params.getBool("kv_unified") == 0
@@ -76,38 +76,38 @@ final class AbiVersioned extends LlamaAbi {
     }
 
     /**
-     * The file is read, not mapped: most 4-bit types are rearranged for the processor in a copy,
-     * and the mapped file would count once more. With no layer on a card no context is to take
-     * memory there either.
+     * Reads the file instead of mapping it: most 4-bit types are repacked into a copy for the CPU,
+     * so mmap would count the memory twice. Without GPU layers, also keeps contexts from allocating
+     * GPU memory.
      */
     @Override
-    void fillModel(Struct params, int gpuLayers) {
-        super.fillModel(params, gpuLayers);
-        params.set("load_mode", READ);
+    void setModelParams(Struct params, int gpuLayers) {
+        super.setModelParams(params, gpuLayers);
+        params.set("load_mode", LOAD_MODE_READ);
         if (gpuLayers == 0) {
-            params.set("devices", NO_CARD);
+            params.set("devices", NO_DEVICES);
         }
     }
 
     /**
-     * One cache for all sequences, as in b4916: only so may a sequence share a part of another's
-     * positions. Room for all positions in blocks with a {@link SlidingWindow}, too.
+     * Uses a unified KV cache, as b4916 does, because only then can sequences share a prefix.
+     * Layers with a {@link SlidingWindow} also get a full-size cache.
      */
     @Override
-    void fillContext(Struct params, ContextConfig wish) {
-        // It plans for one output of every sequence, and ends the process if that is not allowed.
-        int outputs = Math.max(wish.options().maxRows(), wish.sequences());
-        params.set("flash_attn_type", flashAttention(wish.options()) ? 1 : 0)
+    void setContextParams(Struct params, ContextConfig config) {
+        // llama.cpp reserves one output per sequence and aborts if the limit is lower.
+        int outputs = Math.max(config.options().maxRows(), config.sequences());
+        params.set("flash_attn_type", flashAttention(config.options()) ? 1 : 0)
                 .set("n_outputs_max", outputs)
                 .set("n_outputs_max_per_seq", outputs)
-                .set("op_offload", wish.gpu())
+                .set("op_offload", config.gpu())
                 .set("swa_full", true)
                 .set("kv_unified", true);
     }
 
     /**
-     * {@inheritDoc} It looks at a row's own session only, where all others lie in the cache too. It
-     * needs F16.
+     * {@inheritDoc} It reads only a row's own session in the unified cache. It requires an F16
+     * cache.
      */
     @Override
     boolean flashAttention(StageOptions options) {
@@ -129,7 +129,7 @@ final class AbiVersioned extends LlamaAbi {
         try {
             return (boolean) isRecurrent.invokeExact(model);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -138,16 +138,16 @@ final class AbiVersioned extends LlamaAbi {
         try {
             return (boolean) isHybrid.invokeExact(model);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     @Override
-    int window(MemorySegment model) {
+    int slidingWindow(MemorySegment model) {
         try {
             return (int) window.invokeExact(model);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -160,23 +160,23 @@ final class AbiVersioned extends LlamaAbi {
                 throw new IllegalStateException("llama.cpp cannot truncate this model's state");
             }
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** A mark of what it is, the sequence, which is forgotten, one stream. */
+    /** The magic number, the sequence id (zeroed) and the stream count (1). */
     @Override
-    int[] stateHead() {
-        return new int[] {STATE_MARK, 0, 1};
+    int[] stateHeader() {
+        return new int[] {STATE_MAGIC, 0, 1};
     }
 
-    /** Whoever reads the state says himself which sequence it is for. */
+    /** Zeroes the sequence id; the caller that restores the state chooses the sequence. */
     @Override
-    void forgetSequence(MemorySegment state) {
-        state.set(COUNT, Integer.BYTES, 0);
+    void clearSequenceId(MemorySegment state) {
+        state.set(STATE_INT, Integer.BYTES, 0);
     }
 
-    /** The position, the number of sequences, which is 1, and which. */
+    /** A cell's position, its sequence count (1) and the sequence id. */
     @Override
     long cellBytes() {
         return 3L * Integer.BYTES;
@@ -188,7 +188,7 @@ final class AbiVersioned extends LlamaAbi {
             MemorySegment cache = (MemorySegment) memory.invokeExact(context);
             copy.invokeExact(cache, from, to, first, end);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -199,12 +199,12 @@ final class AbiVersioned extends LlamaAbi {
             return (MemorySegment)
                     penalties.invokeExact(vocabulary, window, repetition, frequency, presence);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     @Override
-    boolean meansNoRoom(int code) {
+    boolean isKvCacheFull(int code) {
         return code == 1;
     }
 

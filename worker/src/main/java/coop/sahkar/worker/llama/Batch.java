@@ -10,10 +10,11 @@ import coop.sahkar.worker.engine.StageShape;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 
-/** A {@code llama_batch} in native memory, filled again for each decode. */
+/** A {@code llama_batch} in native memory, refilled for each decode. */
 final class Batch {
-    private static final long COUNT = ContextBindings.BATCH.byteOffset(groupElement("n_tokens"));
-    private static final long HIDDEN = ContextBindings.BATCH.byteOffset(groupElement("embd"));
+    private static final long N_TOKENS_OFFSET =
+            ContextBindings.BATCH.byteOffset(groupElement("n_tokens"));
+    private static final long EMBD_OFFSET = ContextBindings.BATCH.byteOffset(groupElement("embd"));
 
     private final StageShape shape;
     private final boolean tokensOnly;
@@ -21,10 +22,13 @@ final class Batch {
     private final MemorySegment tokens;
     private final MemorySegment positions;
     private final MemorySegment sequences;
-    private final MemorySegment wanted;
+    private final MemorySegment outputFlags;
 
     /**
-     * @param tokensOnly whether no hidden states go in here, though it may be no head
+     * Allocates a batch.
+     *
+     * @param tokensOnly whether the batch carries no hidden states, which may also hold for a stage
+     *     other than the head
      */
     Batch(StageShape shape, boolean tokensOnly, Arena arena) {
         this.shape = shape;
@@ -33,7 +37,7 @@ final class Batch {
         tokens = arena.allocate(JAVA_INT, rows);
         positions = arena.allocate(JAVA_INT, rows);
         sequences = arena.allocate(JAVA_INT, rows);
-        wanted = arena.allocate(rows);
+        outputFlags = arena.allocate(rows);
         MemorySegment sequenceCounts = arena.allocate(JAVA_INT, rows);
         MemorySegment sequenceLists = arena.allocate(ADDRESS, rows);
         for (int row = 0; row < rows; row++) {
@@ -42,47 +46,50 @@ final class Batch {
                     ADDRESS, row, sequences.asSlice((long) row * Integer.BYTES, Integer.BYTES));
         }
         struct = arena.allocate(ContextBindings.BATCH);
-        point("token", tokensOnly ? tokens : MemorySegment.NULL);
-        point("pos", positions);
-        point("n_seq_id", sequenceCounts);
-        point("seq_id", sequenceLists);
-        point("logits", wanted);
+        setPointer("token", tokensOnly ? tokens : MemorySegment.NULL);
+        setPointer("pos", positions);
+        setPointer("n_seq_id", sequenceCounts);
+        setPointer("seq_id", sequenceLists);
+        setPointer("logits", outputFlags);
     }
 
-    private void point(String field, MemorySegment target) {
+    private void setPointer(String field, MemorySegment target) {
         struct.set(ADDRESS, ContextBindings.BATCH.byteOffset(groupElement(field)), target);
     }
 
-    /** Takes over rows that were checked; hidden states stay where they are. */
-    MemorySegment of(BatchInput rows) {
+    /** Fills the batch from validated rows; hidden states are referenced, not copied. */
+    MemorySegment fill(BatchInput rows) {
         int count = rows.count();
-        struct.set(JAVA_INT, COUNT, count);
+        struct.set(JAVA_INT, N_TOKENS_OFFSET, count);
         MemorySegment.copy(rows.position, 0, positions, JAVA_INT, 0, count);
         MemorySegment.copy(rows.sequence, 0, sequences, JAVA_INT, 0, count);
-        if (shape.head()) {
+        if (shape.isHead()) {
             MemorySegment.copy(rows.token, 0, tokens, JAVA_INT, 0, count);
         } else if (!tokensOnly) {
-            struct.set(ADDRESS, HIDDEN, rows.hidden);
+            struct.set(ADDRESS, EMBD_OFFSET, rows.hidden);
         }
         for (int row = 0; row < count; row++) {
-            // Not the tail: every row's hidden state goes on, so the last block must keep them all.
-            boolean wants = !shape.tail() || rows.wantLogits[row];
-            wanted.set(JAVA_BYTE, row, (byte) (wants ? 1 : 0));
+            // Other stages forward every row's hidden state, so their last layer must output all
+            // rows.
+            boolean needsOutput = !shape.isTail() || rows.wantLogits[row];
+            outputFlags.set(JAVA_BYTE, row, (byte) (needsOutput ? 1 : 0));
         }
         return struct;
     }
 
-    /** How many rows of the last batch before this one have logits. */
+    /** Counts the rows before {@code row} in the last batch that have logits. */
     int logitsBefore(int row) {
         int count = 0;
-        for (int before = 0; before < row; before++) {
-            count += wanted.get(JAVA_BYTE, before);
+        for (int i = 0; i < row; i++) {
+            count += outputFlags.get(JAVA_BYTE, i);
         }
         return count;
     }
 
     /** Whether {@code row} of the last batch has logits. */
     boolean hasLogits(int row) {
-        return row >= 0 && row < struct.get(JAVA_INT, COUNT) && wanted.get(JAVA_BYTE, row) == 1;
+        return row >= 0
+                && row < struct.get(JAVA_INT, N_TOKENS_OFFSET)
+                && outputFlags.get(JAVA_BYTE, row) == 1;
     }
 }

@@ -13,19 +13,20 @@ import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.Locale;
 
-/** The llama.cpp inside {@code de.kherud:llama}, unpacked so that the system can load it. */
+/** Extracts the llama.cpp library from {@code de.kherud:llama} so that it can be loaded. */
 final class BundledLibrary {
     private BundledLibrary() {}
 
     /**
-     * Unpacks the library for this platform under {@code cache}, in a folder named by its SHA-256,
-     * unless it is there already, whole and unchanged.
+     * Extracts this platform's library into a folder under {@code cache} named after its SHA-256,
+     * unless an intact copy is already there.
      */
     static Path unpack(Path cache) throws StageException {
         String resource = resource(System.getProperty("os.name"), System.getProperty("os.arch"));
         String name = resource.substring(lastSlash(resource) + 1);
         try {
-            if (Files.isDirectory(cache)) { // at a first start there is nothing to compare it with
+            if (Files.isDirectory(
+                    cache)) { // on first start there is no cached copy to compare with
                 String digest = copy(resource, OutputStream.nullOutputStream());
                 Path file = cache.resolve(digest).resolve(name);
                 if (Files.isRegularFile(file) && digest.equals(digestOf(file))) {
@@ -44,7 +45,7 @@ final class BundledLibrary {
         }
     }
 
-    /** Where the library of a platform stands in the jar. */
+    /** The jar resource path of a platform's library. */
     static String resource(String os, String arch) throws StageException {
         String system = os.toLowerCase(Locale.ROOT);
         String machine =
@@ -72,16 +73,16 @@ final class BundledLibrary {
     }
 
     private static Path write(String resource, Path cache, String name) throws IOException {
-        Path part = Files.createTempFile(Files.createDirectories(cache), "unpack", ".part");
+        Path temp = Files.createTempFile(Files.createDirectories(cache), "unpack", ".part");
         try {
             String digest;
-            try (OutputStream out = Files.newOutputStream(part)) {
+            try (OutputStream out = Files.newOutputStream(temp)) {
                 digest = copy(resource, out);
             }
             Path file = Files.createDirectories(cache.resolve(digest)).resolve(name);
-            return Files.move(part, file, StandardCopyOption.ATOMIC_MOVE);
+            return Files.move(temp, file, StandardCopyOption.ATOMIC_MOVE);
         } finally {
-            Files.deleteIfExists(part);
+            Files.deleteIfExists(temp);
         }
     }
 

@@ -5,21 +5,24 @@ import java.nio.file.Path;
 import java.util.Locale;
 import java.util.Optional;
 
-/** The release of llama.cpp that the build has put into the distribution, if it could get one. */
+/** Locates the llama.cpp release that the build bundled with the distribution, if any. */
 final class BundledRelease {
     private BundledRelease() {}
 
-    /** Its folder in the distribution at {@code home}; empty if there is none for this machine. */
-    static Optional<Path> in(Path home) {
-        return Optional.of(home.resolve("lib/llama").resolve(here())).filter(Files::isDirectory);
+    /**
+     * The release's folder in the distribution at {@code home}; empty if this platform has none.
+     */
+    static Optional<Path> find(Path home) {
+        return Optional.of(home.resolve("lib/llama").resolve(currentPlatform()))
+                .filter(Files::isDirectory);
     }
 
-    /** How the build calls this machine's system and processor. */
-    static String here() {
-        return system(System.getProperty("os.name"), System.getProperty("os.arch"));
+    /** The build's name for this machine's OS and CPU architecture. */
+    static String currentPlatform() {
+        return platformName(System.getProperty("os.name"), System.getProperty("os.arch"));
     }
 
-    static String system(String os, String arch) {
+    static String platformName(String os, String arch) {
         String name = os.toLowerCase(Locale.ROOT);
         String machine =
                 switch (arch.toLowerCase(Locale.ROOT)) {

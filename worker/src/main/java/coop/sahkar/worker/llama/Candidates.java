@@ -18,8 +18,8 @@ import java.util.Map;
 import java.util.function.IntPredicate;
 
 /**
- * A {@code llama_token_data_array}: the tokens still in the running, which samplers thin out. One
- * serves all samplers of a stage, since they run one after the other on its thread.
+ * A {@code llama_token_data_array}: the candidate tokens that samplers filter. All samplers of a
+ * stage share one instance, because they run sequentially on its thread.
  */
 final class Candidates {
     private static final StructLayout TOKEN =
@@ -45,22 +45,22 @@ final class Candidates {
     private static final long SELECTED = ARRAY.byteOffset(groupElement("selected"));
     private static final long SORTED = ARRAY.byteOffset(groupElement("sorted"));
 
-    private final int vocabulary;
+    private final int vocabularySize;
     private final MemorySegment array;
     private final MemorySegment tokens;
     private final long[] byId;
     private final double[] weights;
 
-    Candidates(int vocabulary, Arena arena) {
-        this.vocabulary = vocabulary;
+    Candidates(int vocabularySize, Arena arena) {
+        this.vocabularySize = vocabularySize;
         array = arena.allocate(ARRAY);
-        tokens = arena.allocate(vocabulary * TOKEN_BYTES, 16);
-        byId = new long[vocabulary];
-        weights = new double[vocabulary];
+        tokens = arena.allocate(vocabularySize * TOKEN_BYTES, 16);
+        byId = new long[vocabularySize];
+        weights = new double[vocabularySize];
     }
 
-    int vocabulary() {
-        return vocabulary;
+    int vocabularySize() {
+        return vocabularySize;
     }
 
     /** The C struct, for samplers. */
@@ -68,72 +68,72 @@ final class Candidates {
         return array;
     }
 
-    /** Puts every token in the running. */
+    /** Makes every token a candidate, with the given logits. */
     void fill(MemorySegment logits) {
-        for (int id = 0; id < vocabulary; id++) {
+        for (int id = 0; id < vocabularySize; id++) {
             put(id, id, logits.getAtIndex(JAVA_FLOAT, id));
         }
-        begin(vocabulary);
+        reset(vocabularySize);
     }
 
-    /** Puts one token in the running. */
-    void only(int id) {
+    /** Makes one token the only candidate. */
+    void fillSingle(int id) {
         put(0, id, 0);
-        begin(1);
+        reset(1);
     }
 
-    /** Puts every token in the running, all alike. */
-    void all() {
-        for (int id = 0; id < vocabulary; id++) {
+    /** Makes every token a candidate, with equal logits. */
+    void fillUniform() {
+        for (int id = 0; id < vocabularySize; id++) {
             put(id, id, 0);
         }
-        begin(vocabulary);
+        reset(vocabularySize);
     }
 
-    private void put(int place, int id, float logit) {
-        long at = place * TOKEN_BYTES;
-        tokens.set(JAVA_INT, at + ID, id);
-        tokens.set(JAVA_FLOAT, at + LOGIT, logit);
-        tokens.set(JAVA_FLOAT, at + PROBABILITY, 0f);
+    private void put(int index, int id, float logit) {
+        long offset = index * TOKEN_BYTES;
+        tokens.set(JAVA_INT, offset + ID, id);
+        tokens.set(JAVA_FLOAT, offset + LOGIT, logit);
+        tokens.set(JAVA_FLOAT, offset + PROBABILITY, 0f);
     }
 
-    private void begin(int count) {
+    private void reset(int count) {
         array.set(ADDRESS, DATA, tokens);
         array.set(JAVA_LONG, SIZE, count);
         array.set(JAVA_LONG, SELECTED, -1);
         array.set(JAVA_BOOLEAN, SORTED, false);
     }
 
-    /** Takes those out whose logit is minus infinity, and says how many are left. */
+    /** Removes candidates whose logit is negative infinity and returns how many remain. */
     int dropImpossible() {
-        MemorySegment left = left();
-        return retain(left, i -> logit(left, i) > Float.NEGATIVE_INFINITY);
+        MemorySegment data = data();
+        return retain(data, i -> logit(data, i) > Float.NEGATIVE_INFINITY);
     }
 
     /** Removes these tokens, unless no candidate would remain. */
     void ban(BitSet banned) {
-        MemorySegment left = left();
+        MemorySegment data = data();
         int size = size();
-        if (!banned.isEmpty() && retain(left, i -> !banned.get(id(left, i))) == 0) {
+        if (!banned.isEmpty() && retain(data, i -> !banned.get(id(data, i))) == 0) {
             array.set(JAVA_LONG, SIZE, size); // nothing was moved
         }
     }
 
     /** Removes the tokens whose logit is more than {@code gap} below the highest. */
     void keepWithin(double gap) {
-        MemorySegment left = left();
+        MemorySegment data = data();
         double lowest = maxLogit() - gap;
-        retain(left, i -> logit(left, i) >= lowest);
+        retain(data, i -> logit(data, i) >= lowest);
     }
 
     /** The probability of the likeliest candidate. */
     double maxProbability() {
-        MemorySegment left = left();
+        MemorySegment data = data();
         int size = size();
         double max = maxLogit();
         double sum = 0;
         for (int i = 0; i < size; i++) {
-            sum += Math.exp(logit(left, i) - max);
+            sum += Math.exp(logit(data, i) - max);
         }
         return 1 / sum;
     }
@@ -145,36 +145,36 @@ final class Candidates {
         }
         BitSet penalized = new BitSet();
         penalties.keySet().forEach(penalized::set);
-        MemorySegment left = left();
+        MemorySegment data = data();
         int size = size();
         for (int i = 0; i < size; i++) {
-            int id = id(left, i);
+            int id = id(data, i);
             if (penalized.get(id)) {
-                float logit = logit(left, i) - penalties.getOrDefault(id, 0f);
-                left.set(JAVA_FLOAT, i * TOKEN_BYTES + LOGIT, logit);
+                float logit = logit(data, i) - penalties.getOrDefault(id, 0f);
+                data.set(JAVA_FLOAT, i * TOKEN_BYTES + LOGIT, logit);
             }
         }
         array.set(JAVA_BOOLEAN, SORTED, false);
     }
 
     private float maxLogit() {
-        MemorySegment left = left();
+        MemorySegment data = data();
         int size = size();
         float max = Float.NEGATIVE_INFINITY;
         for (int i = 0; i < size; i++) {
-            max = Math.max(max, logit(left, i));
+            max = Math.max(max, logit(data, i));
         }
         return max;
     }
 
     /** Keeps the candidates whose index passes the test, in order, and returns their number. */
-    private int retain(MemorySegment left, IntPredicate test) {
+    private int retain(MemorySegment data, IntPredicate test) {
         int size = size();
         int kept = 0;
         for (int i = 0; i < size; i++) {
             if (test.test(i)) {
-                left.set(JAVA_INT, kept * TOKEN_BYTES + ID, id(left, i));
-                left.set(JAVA_FLOAT, kept * TOKEN_BYTES + LOGIT, logit(left, i));
+                data.set(JAVA_INT, kept * TOKEN_BYTES + ID, id(data, i));
+                data.set(JAVA_FLOAT, kept * TOKEN_BYTES + LOGIT, logit(data, i));
                 kept++;
             }
         }
@@ -182,23 +182,23 @@ final class Candidates {
         return kept;
     }
 
-    private static int id(MemorySegment left, int index) {
-        return left.get(JAVA_INT, index * TOKEN_BYTES + ID);
+    private static int id(MemorySegment data, int index) {
+        return data.get(JAVA_INT, index * TOKEN_BYTES + ID);
     }
 
-    private static float logit(MemorySegment left, int index) {
-        return left.get(JAVA_FLOAT, index * TOKEN_BYTES + LOGIT);
+    private static float logit(MemorySegment data, int index) {
+        return data.get(JAVA_FLOAT, index * TOKEN_BYTES + LOGIT);
     }
 
-    /** The likeliest token; of equals the one with the lowest id. */
-    int likeliest() {
-        MemorySegment left = left();
+    /** The token with the highest logit; ties go to the lowest id. */
+    int argmax() {
+        MemorySegment data = data();
         int size = size();
         int best = Integer.MAX_VALUE;
         float bestLogit = Float.NEGATIVE_INFINITY;
         for (int i = 0; i < size; i++) {
-            int id = id(left, i);
-            float logit = logit(left, i);
+            int id = id(data, i);
+            float logit = logit(data, i);
             if (logit > bestLogit || (logit == bestLogit && id < best)) {
                 best = id;
                 bestLogit = logit;
@@ -208,35 +208,35 @@ final class Candidates {
     }
 
     /**
-     * Draws one of those left by their probability, walking them in the order of their ids: that
-     * order does not depend on how a sampler sorted equals, nor on the last bits of the logits.
+     * Samples a candidate by probability. Candidates are visited in id order, which depends neither
+     * on how a sampler sorted ties nor on rounding differences in the logits.
      *
-     * @param unit a number in {@code [0, 1)}; equal numbers draw equal tokens
+     * @param uniform a number in {@code [0, 1)}; the same number selects the same token
      */
-    int draw(double unit) {
-        MemorySegment left = left();
+    int sample(double uniform) {
+        MemorySegment data = data();
         int size = size();
         float best = maxLogit();
         for (int i = 0; i < size; i++) {
-            byId[i] = ((long) id(left, i) << Integer.SIZE) | i;
+            byId[i] = ((long) id(data, i) << Integer.SIZE) | i;
         }
         Arrays.sort(byId, 0, size);
         double sum = 0;
         for (int i = 0; i < size; i++) {
-            weights[i] = Math.exp((double) logit(left, (int) byId[i]) - best);
+            weights[i] = Math.exp((double) logit(data, (int) byId[i]) - best);
             sum += weights[i];
         }
-        return tokenAt(unit * sum, size);
+        return tokenAt(uniform * sum, size);
     }
 
     private int tokenAt(double target, int size) {
-        double passed = 0;
+        double cumulative = 0;
         int lastPossible = 0;
         for (int i = 0; i < size; i++) {
-            passed += weights[i];
+            cumulative += weights[i];
             if (weights[i] > 0) {
                 lastPossible = i;
-                if (passed > target) {
+                if (cumulative > target) {
                     break;
                 }
             }
@@ -248,8 +248,8 @@ final class Candidates {
         return (int) array.get(JAVA_LONG, SIZE);
     }
 
-    /** Where those left stand; a sampler may have moved them. */
-    private MemorySegment left() {
+    /** The array of remaining candidates; a sampler may have relocated it. */
+    private MemorySegment data() {
         return array.get(ADDRESS, DATA).reinterpret(size() * TOKEN_BYTES);
     }
 }

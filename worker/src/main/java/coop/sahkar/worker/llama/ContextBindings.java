@@ -11,7 +11,10 @@ import java.lang.foreign.MemorySegment;
 import java.lang.foreign.StructLayout;
 import java.lang.invoke.MethodHandle;
 
-/** The C functions about a context and the tensors of its graph; for its owner's thread only. */
+/**
+ * Bindings for the C functions on a {@code llama_context} and its graph's tensors. Call them only
+ * from the context's owner thread.
+ */
 final class ContextBindings {
     static final StructLayout BATCH =
             structLayout(
@@ -24,8 +27,8 @@ final class ContextBindings {
                     ADDRESS.withName("seq_id"),
                     ADDRESS.withName("logits"));
 
-    /** More than {@code struct ggml_tensor} has in any release. */
-    private static final int TENSOR_BYTES = 4096;
+    /** Larger than {@code struct ggml_tensor} in any release. */
+    private static final int MAX_TENSOR_STRUCT_BYTES = 4096;
 
     private final MethodHandle free;
     private final MethodHandle cells;
@@ -61,7 +64,7 @@ final class ContextBindings {
                         ADDRESS,
                         JAVA_LONG,
                         JAVA_INT);
-        // Addresses of tensors are plain numbers here, which keeps the evaluation callback cheap.
+        // Tensor addresses are plain longs here, which keeps the evaluation callback cheap.
         tensorBytes = symbols.of("ggml_nbytes", JAVA_LONG, JAVA_LONG);
         readTensor =
                 symbols.ofVoid("ggml_backend_tensor_get", JAVA_LONG, ADDRESS, JAVA_LONG, JAVA_LONG);
@@ -70,22 +73,22 @@ final class ContextBindings {
         tensorNameOffset = findNameOffset(symbols.of("ggml_get_name", ADDRESS, ADDRESS));
     }
 
-    /** ggml_get_name answers an address inside the struct, so it also tells where the name is. */
+    /** ggml_get_name returns a pointer into the struct, which reveals the name's offset. */
     private static long findNameOffset(MethodHandle getName) {
         try (Arena arena = Arena.ofConfined()) {
-            MemorySegment tensor = arena.allocate(TENSOR_BYTES, 16);
+            MemorySegment tensor = arena.allocate(MAX_TENSOR_STRUCT_BYTES, 16);
             MemorySegment name = (MemorySegment) getName.invokeExact(tensor);
             long offset = name.address() - tensor.address();
-            if (offset <= 0 || offset >= TENSOR_BYTES) {
+            if (offset <= 0 || offset >= MAX_TENSOR_STRUCT_BYTES) {
                 throw new UnsupportedLibraryException("ggml_get_name answers outside the tensor");
             }
             return offset;
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Bytes from a tensor's address to its name, which ends with 0. */
+    /** The offset of the NUL-terminated name within a tensor struct. */
     long tensorNameOffset() {
         return tensorNameOffset;
     }
@@ -94,61 +97,63 @@ final class ContextBindings {
         try {
             free.invokeExact(context);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Positions the KV cache really has. */
+    /** The actual KV cache capacity in positions. */
     int cells(MemorySegment context) {
         try {
             return (int) cells.invokeExact(context);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** 0 is success, 1 no room in the KV cache, anything else an error. */
+    /** Returns 0 on success, 1 if the KV cache is full, and any other value on error. */
     int decode(MemorySegment context, MemorySegment batch) {
         try {
             return (int) decode.invokeExact(context, batch);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Where the logits of a row stand, or NULL. */
+    /** The address of a row's logits, or NULL. */
     MemorySegment logits(MemorySegment context, int row) {
         try {
             return (MemorySegment) logits.invokeExact(context, row);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Bytes of a sequence's state: its keys and values, and where they belong. */
+    /** The size of a sequence's serialized state: keys, values and their positions. */
     long stateBytes(MemorySegment context, int sequence) {
         try {
             return (long) stateBytes.invokeExact(context, sequence);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Copies a sequence's state out; how many bytes were written, 0 when it did not fit. */
+    /**
+     * Serializes a sequence's state; returns the bytes written, or 0 if the target is too small.
+     */
     long readState(MemorySegment context, MemorySegment target, int sequence) {
         try {
             return (long) readState.invokeExact(context, target, target.byteSize(), sequence);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Puts a state into a sequence; how many bytes were read, 0 when there was no room. */
+    /** Restores a sequence's state; returns the bytes read, or 0 if the KV cache is full. */
     long writeState(MemorySegment context, MemorySegment state, int sequence) {
         try {
             return (long) writeState.invokeExact(context, state, state.byteSize(), sequence);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -156,25 +161,25 @@ final class ContextBindings {
         try {
             return (long) tensorBytes.invokeExact(tensor);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Copies the first {@code bytes} of a tensor, wherever it lives, into {@code target}. */
+    /** Copies the first {@code bytes} of a tensor on any backend into {@code target}. */
     void readTensor(long tensor, MemorySegment target, long bytes) {
         try {
             readTensor.invokeExact(tensor, target, 0L, bytes);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Copies {@code bytes} into a tensor, from its first on. */
+    /** Copies {@code bytes} to the start of a tensor. */
     void writeTensor(long tensor, MemorySegment source, long bytes) {
         try {
             writeTensor.invokeExact(tensor, source, 0L, bytes);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 }

@@ -3,10 +3,10 @@ package coop.sahkar.worker.llama;
 import java.lang.foreign.MemorySegment;
 
 /**
- * What a context is opened with.
+ * The parameters for creating a llama.cpp context.
  *
- * @param sequences that it tells apart
- * @param hiddenStates whether hidden states come out instead of logits
+ * @param sequences the maximum number of sequences
+ * @param hiddenStates whether the output is hidden states instead of logits
  * @param evalCallback the {@code cb_eval} function, or NULL
  * @param gpu whether KV and other tensors may live on a GPU
  */

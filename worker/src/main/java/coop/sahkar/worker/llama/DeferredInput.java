@@ -16,86 +16,95 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets a batch of one row begin before its input is there. llama.cpp finds the row's place in the
- * cache, builds the graph and gives it memory, none of which depends on what the row holds, and
- * then asks the evaluation callback about each node before it computes it. The first node that
- * reads the input is where that is waited for, and put where the node finds it.
+ * Lets a single-row batch start before its input arrives. llama.cpp allocates the row's KV cell,
+ * builds the graph and allocates its memory, none of which depends on the row's contents, and then
+ * calls the evaluation callback before each node. At the first node that reads the input, this
+ * class waits for the input and writes it into the node's operand.
  *
- * <p>Only for graphs that are computed by the processor: elsewhere inputs have been copied away by
- * then. Confined to the thread that computes.
+ * <p>CPU graphs only: other backends have already copied their inputs by then. Confined to the
+ * compute thread.
  */
 final class DeferredInput {
-    /** All of memory, to read tensors at the addresses llama.cpp gave. */
+    /** The whole address space, for reading tensors at addresses from llama.cpp. */
     private static final MemorySegment MEMORY = MemorySegment.NULL.reinterpret(Long.MAX_VALUE);
 
-    // Within struct ggml_tensor, which ggml.h shows, as all releases from b4916 to v1.0 have it.
-    private static final long NAME = 256;
-    private static final long FLAGS = 148;
-    private static final long OPERANDS = 152;
+    // Offsets in struct ggml_tensor (ggml.h), the same in all releases from b4916 to v1.0.
+    private static final long NAME_OFFSET = 256;
+    private static final long FLAGS_OFFSET = 148;
+    private static final long SRC_OFFSET = 152;
     private static final int INPUT_FLAG = 1;
 
     /**
-     * How the names of other inputs begin, as a word. From v0.7 on a graph holds a branch besides
-     * for rows of which some are tokens and some hidden states; it is not computed here.
+     * The first 8 bytes of the names of inputs to skip. Since v0.7 a graph has an extra branch for
+     * batches that mix tokens and hidden states; it is not computed here.
      */
-    private static final long MIXED =
+    private static final long MIXED_INPUT_PREFIX =
             ByteBuffer.wrap("inp_mixe".getBytes(US_ASCII)).order(ByteOrder.nativeOrder()).getLong();
 
-    /** Before the input is read: masks, and in v0.5 the embedding of a token that is not there. */
-    private static final int MOST_NODES = 16;
+    /** Nodes allowed before the input is read: masks, and in v0.5 an unused token embedding. */
+    private static final int MAX_NODES_BEFORE_INPUT = 16;
 
-    /** An embedding's table and tokens, a norm's only one, or a product's weights and rows. */
-    private static final int LOOKED_AT = 2;
+    /** Covers an embedding's table and tokens, a norm's input, and a matmul's weights and rows. */
+    private static final int OPERANDS_TO_CHECK = 2;
 
     private final ContextBindings calls;
     private final boolean head;
     private final BatchInput row;
     private final MemorySegment token;
     private @Nullable BooleanSupplier source;
-    private RowValidator check = () -> {};
+    private RowValidator validator = () -> {};
     private @Nullable Throwable failure;
     private int nodes;
-    private boolean possible;
-    private boolean underWay;
-    private boolean came;
-    private long cameNanos;
-    private boolean overwrites;
+    private boolean supported;
+    private boolean inProgress;
+    private boolean arrived;
+    private long arrivalNanos;
+    private boolean injected;
 
-    /** Refuses a row. */
+    /** Validates the row once it has arrived. */
     interface RowValidator {
-        void check() throws StageException;
+        void validate() throws StageException;
     }
 
     /**
-     * @param head whether rows hold tokens, not hidden states
+     * Creates the deferred input of a stage.
+     *
+     * @param head whether rows hold tokens instead of hidden states
      */
     DeferredInput(ContextBindings calls, LlamaModel model, boolean head, Arena arena) {
         this.calls = calls;
         this.head = head;
-        possible = !model.usesGpu() && calls.tensorNameOffset() == NAME && !readsTokensTwice(model);
+        supported =
+                !model.usesGpu()
+                        && calls.tensorNameOffset() == NAME_OFFSET
+                        && !hasPerLayerEmbeddings(model);
         row = new BatchInput(arena, 1, model.width());
         token = arena.allocate(JAVA_INT);
     }
 
-    /** Whether blocks have embeddings of their own for each token, of which this would not know. */
-    private static boolean readsTokensTwice(LlamaModel model) {
+    /**
+     * True if layers have their own token embeddings, a second input that this class would miss.
+     */
+    private static boolean hasPerLayerEmbeddings(LlamaModel model) {
         return model.metadata("general.architecture")
                 .flatMap(name -> model.metadata(name + ".embedding_length_per_layer_input"))
                 .filter(length -> !length.equals("0"))
                 .isPresent();
     }
 
-    /** Whether there is any use in waiting for one. */
-    boolean possible() {
-        return possible;
+    /** True if deferred input works for this model and backend. */
+    boolean isSupported() {
+        return supported;
     }
 
-    /** Its row goes into a tensor that is computed before, and is waited for there. */
-    void overwrites(boolean isSo) {
-        overwrites = isSo;
+    /**
+     * Sets whether the row is injected at the entry tensor, which is then where the batch waits.
+     */
+    void setInjected(boolean value) {
+        injected = value;
     }
 
-    /** The row that is expected, without its token or hidden state. */
+    /** Returns the expected row, still without its token or hidden state. */
     BatchInput expect(int sequence, int position, boolean wantLogits) {
         row.clear();
         row.add(0, position, sequence, wantLogits);
@@ -103,45 +112,45 @@ final class DeferredInput {
     }
 
     /**
-     * The batch that is computed next is of that row.
+     * Makes the next batch wait for the expected row.
      *
-     * @param from waits for its input and writes it there; false when it does not come
-     * @param then looks at the row that came
+     * @param supplier blocks until the input arrives and writes it into the row; false if it does
+     *     not arrive
+     * @param rowValidator validates the row
      */
-    void await(BooleanSupplier from, RowValidator then) {
-        source = from;
-        check = then;
+    void await(BooleanSupplier supplier, RowValidator rowValidator) {
+        source = supplier;
+        validator = rowValidator;
         failure = null;
-        came = false;
+        arrived = false;
         nodes = 0;
-        underWay = true;
+        inProgress = true;
     }
 
-    /** The batch is through; nothing is waited for any more. */
-    void settle() {
+    /** Ends the batch and stops waiting. */
+    void finish() {
         source = null;
-        underWay = false;
+        inProgress = false;
     }
 
-    /** Whether a batch that waits, or has waited, for its input is under way. */
-    boolean underWay() {
-        return underWay;
+    /** True while a batch with deferred input is running. */
+    boolean isInProgress() {
+        return inProgress;
     }
 
-    /** Whether the input of the last such batch came and was put in its place. */
-    boolean came() {
-        return came;
+    /** True if the last deferred input arrived and was written. */
+    boolean hasArrived() {
+        return arrived;
     }
 
-    /** When it came. */
-    long cameNanos() {
-        return cameNanos;
+    long arrivalNanos() {
+        return arrivalNanos;
     }
 
-    /** Throws what waiting for it has thrown, if anything. */
+    /** Rethrows the exception thrown while waiting for the input, if any. */
     void rethrow() throws StageException {
         switch (failure) {
-            case StageException refused -> throw refused;
+            case StageException rejected -> throw rejected;
             case RuntimeException fault -> throw fault;
             case Error fault -> throw fault;
             case null, default -> {}
@@ -149,72 +158,76 @@ final class DeferredInput {
     }
 
     /**
-     * Called about each node before it is computed; waits at the first that reads the input.
+     * Called before each node is computed; blocks at the first node that reads the input.
      *
-     * @return whether the graph is to be computed; else no more of it than this node
+     * @return whether to compute the graph; if false, it stops after this node
      */
-    boolean reached(long node) {
+    boolean beforeNode(long node) {
         if (source == null) {
-            return came || !underWay;
+            return arrived || !inProgress;
         }
-        if (overwrites) {
+        if (injected) {
             return true;
         }
-        BooleanSupplier from = source;
+        BooleanSupplier supplier = source;
         try {
-            long place = inputOf(node, head ? token.byteSize() : row.hidden.byteSize());
-            if (place == 0 && nodes++ < MOST_NODES) {
+            long inputTensor =
+                    findInputOperand(node, head ? token.byteSize() : row.hidden.byteSize());
+            if (inputTensor == 0 && nodes++ < MAX_NODES_BEFORE_INPUT) {
                 return true;
             }
             source = null;
-            possible = place != 0;
-            came = possible && put(place, from);
+            supported = inputTensor != 0;
+            arrived = supported && awaitAndWrite(inputTensor, supplier);
         } catch (StageException | RuntimeException | Error e) {
             failure = e;
         }
-        cameNanos = Time.system().nanoTime();
-        return came;
+        arrivalNanos = Time.system().nanoTime();
+        return arrived;
     }
 
     /**
-     * Called when the tensor is there that the row overwrites; waits for that.
+     * Called once the tensor that the row overwrites is computed; blocks until the row arrives.
      *
-     * @return whether the rest of the graph is to be computed
+     * @return whether to compute the rest of the graph
      */
-    boolean entered(long tensor) {
+    boolean onEntryTensor(long tensor) {
         if (source == null) {
-            return came;
+            return arrived;
         }
-        BooleanSupplier from = source;
+        BooleanSupplier supplier = source;
         source = null;
         try {
-            came = put(tensor, from);
+            arrived = awaitAndWrite(tensor, supplier);
         } catch (StageException | RuntimeException | Error e) {
             failure = e;
         }
-        cameNanos = Time.system().nanoTime();
-        return came;
+        arrivalNanos = Time.system().nanoTime();
+        return arrived;
     }
 
-    private boolean put(long place, BooleanSupplier from) throws StageException {
-        if (!from.getAsBoolean()) {
+    private boolean awaitAndWrite(long inputTensor, BooleanSupplier supplier)
+            throws StageException {
+        if (!supplier.getAsBoolean()) {
             return false;
         }
-        check.check();
+        validator.validate();
         token.set(JAVA_INT, 0, row.token[0]);
         MemorySegment input = head ? token : row.hidden;
-        calls.writeTensor(place, input, input.byteSize());
+        calls.writeTensor(inputTensor, input, input.byteSize());
         return true;
     }
 
-    /** The operand of a node that is an input of the graph and has so many bytes; 0 if none. */
-    private long inputOf(long node, long bytes) {
-        for (int i = 0; i < LOOKED_AT; i++) {
-            long operand = MEMORY.get(JAVA_LONG_UNALIGNED, node + OPERANDS + (long) i * Long.BYTES);
+    /** The address of the node's operand that is a graph input of the given size; 0 if none is. */
+    private long findInputOperand(long node, long bytes) {
+        for (int i = 0; i < OPERANDS_TO_CHECK; i++) {
+            long operand =
+                    MEMORY.get(JAVA_LONG_UNALIGNED, node + SRC_OFFSET + (long) i * Long.BYTES);
             if (operand != 0
-                    && (MEMORY.get(JAVA_INT_UNALIGNED, operand + FLAGS) & INPUT_FLAG) != 0
+                    && (MEMORY.get(JAVA_INT_UNALIGNED, operand + FLAGS_OFFSET) & INPUT_FLAG) != 0
                     && calls.tensorBytes(operand) == bytes
-                    && MEMORY.get(JAVA_LONG_UNALIGNED, operand + NAME) != MIXED) {
+                    && MEMORY.get(JAVA_LONG_UNALIGNED, operand + NAME_OFFSET)
+                            != MIXED_INPUT_PREFIX) {
                 return operand;
             }
         }

@@ -49,7 +49,7 @@ final class DryPenalty {
     }
 
     /** The penalty of each token that would extend a repetition at {@code position}. */
-    Map<Integer, Float> at(int position, int[] history) {
+    Map<Integer, Float> penaltiesAt(int position, int[] history) {
         int start = dry.window() == 0 ? 0 : Math.max(0, position - dry.window());
         int[] matches = suffixMatches(history, start, position);
         Map<Integer, Integer> repeats = new HashMap<>();
@@ -105,9 +105,9 @@ final class DryPenalty {
         int first = Math.max(start, end - max - MAX_BREAKER_BYTES);
         StringBuilder recent = new StringBuilder();
         int[] offsets = new int[end - first];
-        for (int at = first; at < end; at++) {
-            offsets[at - first] = recent.length();
-            recent.append(text(history[at]));
+        for (int index = first; index < end; index++) {
+            offsets[index - first] = recent.length();
+            recent.append(text(history[index]));
         }
         int breakerEnd = 0;
         for (String breaker : breakers) {

@@ -11,11 +11,11 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** The C functions about devices that compute, of releases with a version. */
+/** Bindings for ggml's device API (llama.cpp v0.5 and later). */
 final class GgmlDevices {
     // enum ggml_backend_dev_type
-    private static final int CARD = 1;
-    private static final int CARD_IN_PROCESSOR = 2;
+    private static final int DEVICE_TYPE_GPU = 1;
+    private static final int DEVICE_TYPE_IGPU = 2;
 
     private final MethodHandle load;
     private final MethodHandle count;
@@ -35,52 +35,52 @@ final class GgmlDevices {
         memory = symbols.ofVoid("ggml_backend_dev_memory", ADDRESS, ADDRESS, ADDRESS);
     }
 
-    /** Has llama.cpp compute with what a driver finds; false if it does not load. */
-    boolean load(Path driver) {
+    /** Loads a ggml backend library and registers its devices; false if loading fails. */
+    boolean load(Path backend) {
         try (Arena arena = Arena.ofConfined()) {
-            MemorySegment path = arena.allocateFrom(driver.toString());
+            MemorySegment path = arena.allocateFrom(backend.toString());
             MemorySegment loaded = (MemorySegment) load.invokeExact(path);
             return loaded.address() != 0;
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     /** False if not even the CPU backend is loaded. */
-    boolean anyDevice() {
+    boolean hasAnyDevice() {
         try {
             return (long) count.invokeExact() > 0;
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    List<Gpu> list() {
+    List<Gpu> listGpus() {
         try (Arena arena = Arena.ofConfined()) {
             MemorySegment free = arena.allocate(JAVA_LONG);
             MemorySegment total = arena.allocate(JAVA_LONG);
-            List<Gpu> cards = new ArrayList<>();
+            List<Gpu> gpus = new ArrayList<>();
             long devices = (long) count.invokeExact();
             for (long i = 0; i < devices; i++) {
                 MemorySegment device = (MemorySegment) get.invokeExact(i);
-                int kind = (int) type.invokeExact(device);
-                if (kind != CARD && kind != CARD_IN_PROCESSOR) {
+                int deviceType = (int) type.invokeExact(device);
+                if (deviceType != DEVICE_TYPE_GPU && deviceType != DEVICE_TYPE_IGPU) {
                     continue;
                 }
                 memory.invokeExact(device, free, total);
-                MemorySegment called = (MemorySegment) name.invokeExact(device);
-                MemorySegment described = (MemorySegment) description.invokeExact(device);
-                cards.add(
+                MemorySegment nameString = (MemorySegment) name.invokeExact(device);
+                MemorySegment descriptionString = (MemorySegment) description.invokeExact(device);
+                gpus.add(
                         new Gpu(
-                                called.reinterpret(Long.MAX_VALUE).getString(0),
-                                described.reinterpret(Long.MAX_VALUE).getString(0),
+                                nameString.reinterpret(Long.MAX_VALUE).getString(0),
+                                descriptionString.reinterpret(Long.MAX_VALUE).getString(0),
                                 free.get(JAVA_LONG, 0),
                                 total.get(JAVA_LONG, 0),
-                                kind == CARD_IN_PROCESSOR));
+                                deviceType == DEVICE_TYPE_IGPU));
             }
-            return cards;
+            return gpus;
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 }

@@ -1,13 +1,13 @@
 package coop.sahkar.worker.llama;
 
 /**
- * A graphics card that llama.cpp can compute with.
+ * A GPU that llama.cpp can use.
  *
- * @param name how llama.cpp calls it, such as {@code Vulkan0}
- * @param description how its maker calls it
- * @param freeBytes memory that nobody uses now
- * @param totalBytes its memory
- * @param shared whether that is the machine's own memory
+ * @param name llama.cpp's device name, such as {@code Vulkan0}
+ * @param description the vendor's product name
+ * @param freeBytes currently free memory
+ * @param totalBytes total memory
+ * @param shared whether the GPU is integrated and uses system RAM
  */
 public record Gpu(
         String name, String description, long freeBytes, long totalBytes, boolean shared) {}

@@ -21,13 +21,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has a process that a driver of a graphics card ends go on as a new one.
+ * Restarts the process in place when a GPU driver crashes it.
  *
- * <p>A card that was reset, or has no memory left in the midst of a batch, is reported by a C++
- * exception or by an abort. Neither can be caught from Java, and locks and threads of the driver
- * stay as they were. But before it ends, a process may still become another one (execv): with the
- * same id, terminal and input, so that nobody who watches it notices, and with a mark by which it
- * knows to leave the cards alone. Linux only; elsewhere the process ends.
+ * <p>A GPU reset, or running out of GPU memory during a batch, surfaces as a C++ exception or an
+ * abort. Java can catch neither, and the driver's locks and threads remain as they were. But the
+ * dying process can still call {@code execv}. The new process keeps the PID, terminal and stdin, so
+ * a supervisor notices nothing, and a system property tells it not to use GPUs. Linux only;
+ * elsewhere the process exits.
  */
 public final class GpuCrashRestart {
     private static final Logger LOG = LoggerFactory.getLogger(GpuCrashRestart.class);
@@ -35,11 +35,11 @@ public final class GpuCrashRestart {
     private static final String FAILED = "failed";
     private static final Path COMMAND_LINE = Path.of("/proc/self/cmdline");
 
-    /** Where GCC's library keeps {@code std::set_terminate}. */
+    /** The mangled name of {@code std::set_terminate} in libstdc++. */
     private static final String SET_TERMINATE = "_ZSt13set_terminatePFvvE";
 
-    private static final int FIRST_AFTER_STANDARD_STREAMS = 3;
-    private static final int LAST = -1;
+    private static final int FIRST_NON_STDIO_FD = 3;
+    private static final int LAST_FD = -1;
     private static final int CLOSE_RANGE_CLOEXEC = 4;
 
     private final MethodHandle closeRange;
@@ -58,18 +58,18 @@ public final class GpuCrashRestart {
         }
     }
 
-    /** Whether this process is one that goes on for another. */
-    public static boolean happened() {
+    /** True if this process was restarted after a GPU crash. */
+    public static boolean wasRestarted() {
         return FAILED.equals(System.getProperty(PROPERTY));
     }
 
     /**
-     * From now on a crash of a driver is answered so, where that is possible.
+     * Installs the crash handlers, if the platform supports them.
      *
-     * @param symbols of the library that drivers work for
-     * @param arena stays open until the process ends
+     * @param symbols of the library that loads the GPU backends
+     * @param arena must stay open until the process ends
      */
-    static void arm(Symbols symbols, Arena arena) {
+    static void install(Symbols symbols, Arena arena) {
         SymbolLookup system = Linker.nativeLinker().defaultLookup();
         String path = ProcessHandle.current().info().command().orElse("");
         if (path.isEmpty()
@@ -80,7 +80,7 @@ public final class GpuCrashRestart {
             return;
         }
         try {
-            List<String> command = again(Files.readString(COMMAND_LINE, ISO_8859_1));
+            List<String> command = restartCommand(Files.readString(COMMAND_LINE, ISO_8859_1));
             GpuCrashRestart restart = new GpuCrashRestart(system, path, command, arena);
             restart.hook(symbols, "ggml_set_abort_callback", "aborts", arena, MemorySegment.class);
             restart.hook(symbols, SET_TERMINATE, "terminates", arena);
@@ -89,10 +89,12 @@ public final class GpuCrashRestart {
         }
     }
 
-    /** A command line as Linux shows it, with the mark behind the program's name. */
-    static List<String> again(String commandLine) {
+    /**
+     * Parses {@code /proc/self/cmdline} and inserts the restart property after the program name.
+     */
+    static List<String> restartCommand(String commandLine) {
         List<String> command = new ArrayList<>(List.of(commandLine.split("\0", -1)));
-        command.removeLast(); // each ends with the separator
+        command.removeLast(); // every argument is NUL-terminated
         command.add(1, "-D" + PROPERTY + "=" + FAILED);
         return command;
     }
@@ -100,47 +102,46 @@ public final class GpuCrashRestart {
     private void hook(
             Symbols symbols, String setter, String method, Arena arena, Class<?>... parameters) {
         try {
-            MethodHandle called =
+            MethodHandle callback =
                     MethodHandles.lookup()
                             .findVirtual(
                                     GpuCrashRestart.class,
                                     method,
                                     MethodType.methodType(void.class, parameters))
                             .bindTo(this);
-            FunctionDescriptor shape =
+            FunctionDescriptor descriptor =
                     parameters.length == 0
                             ? FunctionDescriptor.ofVoid()
                             : FunctionDescriptor.ofVoid(ADDRESS);
-            MemorySegment stub = Linker.nativeLinker().upcallStub(called, shape, arena);
+            MemorySegment stub = Linker.nativeLinker().upcallStub(callback, descriptor, arena);
             MemorySegment _ =
                     (MemorySegment) symbols.of(setter, ADDRESS, ADDRESS).invokeExact(stub);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Called by ggml, on any thread, before it ends the process. */
+    /** Called by ggml, on any thread, before it aborts the process. */
     @SuppressWarnings("unused")
     private void aborts(MemorySegment message) {
-        begin(message.reinterpret(Long.MAX_VALUE).getString(0));
+        restart(message.reinterpret(Long.MAX_VALUE).getString(0));
     }
 
-    /** Called by the C++ library when nobody catches an exception. */
+    /** Called by the C++ runtime for an uncaught exception. */
     @SuppressWarnings("unused")
     private void terminates() {
-        begin("an exception that nobody caught");
+        restart("an exception that nobody caught");
     }
 
-    /** Does not return, unless the system refuses. */
-    private void begin(String why) {
+    /** Returns only if the system call fails. */
+    private void restart(String reason) {
         try {
-            LOG.error("llama.cpp ends this process: {}; it begins anew without cards", why);
-            int marked =
-                    (int)
-                            closeRange.invokeExact(
-                                    FIRST_AFTER_STANDARD_STREAMS, LAST, CLOSE_RANGE_CLOEXEC);
-            int refused = marked == 0 ? (int) exec.invokeExact(program, arguments) : marked;
-            LOG.error("it cannot: the system says {}", refused);
+            LOG.error("llama.cpp ends this process: {}; it begins anew without cards", reason);
+            int closeResult =
+                    (int) closeRange.invokeExact(FIRST_NON_STDIO_FD, LAST_FD, CLOSE_RANGE_CLOEXEC);
+            int result =
+                    closeResult == 0 ? (int) exec.invokeExact(program, arguments) : closeResult;
+            LOG.error("it cannot: the system says {}", result);
         } catch (Throwable t) {
             LOG.error("it cannot", t);
         }

@@ -5,64 +5,64 @@ import java.lang.foreign.MemorySegment;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How hidden states come into a shard. Most architectures take them through the batch as they are.
- * Some do something to what comes in there: they scale it, add positions, or end the process. Of
- * those the shard names the tensor that its first block reads ({@code sahkar.entry}): tokens go in,
- * no matter which, and what llama.cpp makes of them is overwritten.
+ * Injects hidden states into a shard's graph. Most architectures accept them unchanged through the
+ * batch. Some process that input: they scale it, add position embeddings, or abort. For those, the
+ * shard names the tensor that its first layer reads ({@code sahkar.entry}); dummy tokens are fed
+ * and that tensor is overwritten once llama.cpp has computed it.
  */
 final class HiddenStateInjector {
-    /** Of a shard's metadata: the tensor that is overwritten. */
-    private static final String KEY = "sahkar.entry";
+    /** Shard metadata key that names the tensor to overwrite. */
+    private static final String ENTRY_TENSOR_KEY = "sahkar.entry";
 
     private final ContextBindings calls;
-    private final DeferredInput late;
+    private final DeferredInput deferredInput;
     private final @Nullable TensorName tensor;
     private MemorySegment hidden = MemorySegment.NULL;
-    private boolean filled;
+    private boolean injected;
 
     private HiddenStateInjector(
-            ContextBindings calls, DeferredInput late, @Nullable TensorName tensor) {
+            ContextBindings calls, DeferredInput deferredInput, @Nullable TensorName tensor) {
         this.calls = calls;
-        this.late = late;
+        this.deferredInput = deferredInput;
         this.tensor = tensor;
     }
 
-    /** Of a shard that takes hidden states, or of a head, which takes tokens. */
-    static HiddenStateInjector of(LlamaModel model, boolean head, DeferredInput late) {
+    /** Creates the injector for a shard; it is inactive for a head, which takes tokens. */
+    static HiddenStateInjector of(LlamaModel model, boolean head, DeferredInput deferredInput) {
         @Nullable TensorName tensor =
-                head ? null : model.metadata(KEY).map(TensorName::new).orElse(null);
-        return new HiddenStateInjector(model.library().contexts(), late, tensor);
+                head ? null : model.metadata(ENTRY_TENSOR_KEY).map(TensorName::new).orElse(null);
+        return new HiddenStateInjector(model.library().contexts(), deferredInput, tensor);
     }
 
-    /** Whether tokens go in, and hidden states are put in the place of what comes of them. */
-    boolean overwrites() {
+    /** True if dummy tokens are fed and the resulting tensor is overwritten with hidden states. */
+    boolean isActive() {
         return tensor != null;
     }
 
-    /** The next batch has the hidden states of these rows, if it has any. */
+    /** Sets the hidden states to inject in the next batch. */
     void expect(BatchInput rows, int width) {
         hidden = rows.hidden.asSlice(0, (long) rows.count() * width * Float.BYTES);
-        filled = false;
+        injected = false;
     }
 
-    /** Whether the last batch had what it was to compute with. */
-    boolean filled() {
-        return filled || tensor == null;
+    /** True if the last batch received its hidden states or needed no injection. */
+    boolean wasInjected() {
+        return injected || tensor == null;
     }
 
-    /** Whether the tensor whose name stands there is to be overwritten once it is computed. */
-    boolean isAt(long nameAddress) {
-        return tensor != null && tensor.standsAt(nameAddress);
+    /** True if the tensor name at this address is that of the tensor to overwrite. */
+    boolean matches(long nameAddress) {
+        return tensor != null && tensor.matchesAt(nameAddress);
     }
 
     /**
-     * Overwrites it.
+     * Overwrites the tensor at {@code address}.
      *
-     * @return whether the rest of the graph is to be computed
+     * @return whether to compute the rest of the graph
      */
-    boolean fill(long address) {
-        if (late.underWay()) {
-            return late.entered(address);
+    boolean inject(long address) {
+        if (deferredInput.isInProgress()) {
+            return deferredInput.onEntryTensor(address);
         }
         long bytes = calls.tensorBytes(address);
         if (bytes != hidden.byteSize()) {
@@ -70,7 +70,7 @@ final class HiddenStateInjector {
                     "%d bytes go in instead of %d".formatted(hidden.byteSize(), bytes));
         }
         calls.writeTensor(address, hidden, bytes);
-        filled = true;
+        injected = true;
         return true;
     }
 }

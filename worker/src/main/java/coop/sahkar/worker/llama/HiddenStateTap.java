@@ -12,72 +12,73 @@ import java.lang.invoke.MethodType;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Takes hidden states out of a shard. llama.cpp asks its evaluation callback about every node of
- * the graph. Of a shard that is not the tail this one wants the output of the last block, copies
- * it, and stops the graph there, before the output head is computed; of the tail, and only of
- * batches that ask for it, what the output norm makes.
+ * Captures hidden states from a shard through llama.cpp's evaluation callback, which sees every
+ * graph node. In a non-tail shard it copies the last layer's output and stops the graph before the
+ * output head. In the tail it copies the result of the output norm, only for batches that request
+ * it.
  *
- * <p>It runs some thirty times per block and batch, so it makes no objects and calls nothing until
- * the name fits: addresses are plain numbers.
+ * <p>The callback runs about thirty times per layer and batch, so it allocates nothing and makes no
+ * native call until the name matches; addresses are plain longs.
  */
 final class HiddenStateTap {
-    /** For who can wait until the batch is through. */
-    static final Runnable NOTHING = () -> {};
+    /** For callers that wait until the batch is complete. */
+    static final Runnable NO_CALLBACK = () -> {};
 
     private final ContextBindings calls;
     private final long nameOffset;
-    private final TensorName wanted;
+    private final TensorName target;
     private final MemorySegment hidden;
-    private final boolean stops;
-    private final DeferredInput late;
-    private final HiddenStateInjector entry;
+    private final boolean stopsGraph;
+    private final DeferredInput deferredInput;
+    private final HiddenStateInjector injector;
     private long expectedBytes;
-    private Runnable then = NOTHING;
+    private Runnable onCaptured = NO_CALLBACK;
     private boolean armed;
-    private boolean taken;
+    private boolean captured;
     private @Nullable Throwable failure;
 
     /**
-     * Of a shard that is not the tail.
+     * Creates the tap for a non-tail shard.
      *
-     * @param tensor the output of its last block
-     * @param late where a batch may wait for its input
-     * @param entry where hidden states come in
-     * @param bytes the most hidden states of one batch
+     * @param tensor the name of its last layer's output
+     * @param deferredInput lets a batch wait for its input
+     * @param injector injects incoming hidden states
+     * @param bytes maximum size of one batch's hidden states
      */
     static HiddenStateTap ofBlock(
             ContextBindings calls,
             String tensor,
-            DeferredInput late,
-            HiddenStateInjector entry,
+            DeferredInput deferredInput,
+            HiddenStateInjector injector,
             long bytes,
             Arena arena) {
-        return new HiddenStateTap(calls, tensor, true, late, entry, bytes, arena);
+        return new HiddenStateTap(calls, tensor, true, deferredInput, injector, bytes, arena);
     }
 
-    /** Of the tail: only of rows whose logits are wanted. */
+    /** Creates the tap for the tail; it captures only rows whose logits are requested. */
     static HiddenStateTap ofNorm(
             ContextBindings calls,
-            DeferredInput late,
-            HiddenStateInjector entry,
+            DeferredInput deferredInput,
+            HiddenStateInjector injector,
             long bytes,
             Arena arena) {
-        return new HiddenStateTap(calls, "result_norm", false, late, entry, bytes, arena);
+        return new HiddenStateTap(
+                calls, "result_norm", false, deferredInput, injector, bytes, arena);
     }
 
     private HiddenStateTap(
             ContextBindings calls,
             String tensor,
-            boolean stops,
-            DeferredInput late,
-            HiddenStateInjector entry,
+            boolean stopsGraph,
+            DeferredInput deferredInput,
+            HiddenStateInjector injector,
             long bytes,
             Arena arena) {
         this.calls = calls;
-        this.stops = stops;
-        this.late = late;
-        this.entry = entry;
-        wanted = new TensorName(tensor);
+        this.stopsGraph = stopsGraph;
+        this.deferredInput = deferredInput;
+        this.injector = injector;
+        target = new TensorName(tensor);
         nameOffset = calls.tensorNameOffset();
         hidden = arena.allocate(bytes, 64);
     }
@@ -107,23 +108,23 @@ final class HiddenStateTap {
     /**
      * Prepares for a batch.
      *
-     * @param bytes of its hidden states; 0 if nobody wants them
-     * @param whenTaken is called as soon as they are there, while llama.cpp has yet to tidy up
+     * @param bytes expected size of its hidden states; 0 to capture nothing
+     * @param onCaptured called as soon as they are captured, before llama.cpp finishes the decode
      */
-    void arm(long bytes, Runnable whenTaken) {
-        then = whenTaken;
+    void arm(long bytes, Runnable onCaptured) {
+        this.onCaptured = onCaptured;
         expectedBytes = bytes;
         armed = bytes > 0;
-        taken = false;
+        captured = false;
         failure = null;
     }
 
-    /** Whether the hidden states of the batch were taken. */
-    boolean taken() {
-        return taken;
+    /** True if the last batch's hidden states were captured. */
+    boolean captured() {
+        return captured;
     }
 
-    /** What went wrong in the callback, if anything. */
+    /** The exception thrown in the callback, if any. */
     @Nullable Throwable failure() {
         return failure;
     }
@@ -134,33 +135,33 @@ final class HiddenStateTap {
     }
 
     /**
-     * Called by llama.cpp: first to ask whether a node is wanted, then, for a wanted one, with its
-     * result, to ask whether to go on. An exception that escaped would end the process. Of a graph
-     * whose input does not come no more than the first node is computed.
+     * Called by llama.cpp, first to ask whether a node is wanted and then, after computing a wanted
+     * node, to ask whether to continue. An escaping exception would abort the process. If a
+     * deferred input never arrives, only the first node is computed.
      */
     @SuppressWarnings("unused")
-    private boolean onNode(long tensor, boolean asks, long userData) {
+    private boolean onNode(long tensor, boolean isQuery, long userData) {
         try {
-            if (!late.reached(tensor)) {
-                return asks;
+            if (!deferredInput.beforeNode(tensor)) {
+                return isQuery;
             }
-            if (entry.isAt(tensor + nameOffset)) {
-                return asks || entry.fill(tensor);
+            if (injector.matches(tensor + nameOffset)) {
+                return isQuery || injector.inject(tensor);
             }
-            if (!armed || !wanted.standsAt(tensor + nameOffset)) {
-                return !asks;
+            if (!armed || !target.matchesAt(tensor + nameOffset)) {
+                return !isQuery;
             }
-            if (!asks) {
-                take(tensor);
+            if (!isQuery) {
+                capture(tensor);
             }
-            return asks || !stops;
+            return isQuery || !stopsGraph;
         } catch (Throwable t) {
             failure = t;
             return false;
         }
     }
 
-    private void take(long tensor) {
+    private void capture(long tensor) {
         long bytes = calls.tensorBytes(tensor);
         if (bytes != expectedBytes) {
             throw new IllegalStateException(
@@ -168,7 +169,7 @@ final class HiddenStateTap {
                             .formatted(bytes, expectedBytes));
         }
         calls.readTensor(tensor, hidden, bytes);
-        taken = true;
-        then.run();
+        captured = true;
+        onCaptured.run();
     }
 }

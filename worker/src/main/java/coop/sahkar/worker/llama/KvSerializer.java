@@ -8,11 +8,11 @@ import java.util.List;
 import java.util.function.IntToLongFunction;
 
 /**
- * Copies the keys and values of a context's sequences out and in.
+ * Saves and restores the KV of a context's sequences.
  *
- * <p>llama.cpp leaves out of a sequence's state what lies before its {@link SlidingWindow}. So a
- * longer sequence is saved as one state for each window, each behind its length in bytes. Any other
- * is a single state.
+ * <p>llama.cpp omits positions before the {@link SlidingWindow} from a sequence's state. A sequence
+ * longer than the window is therefore saved as one length-prefixed state per window; any other as a
+ * single state.
  */
 final class KvSerializer {
     private final LlamaAbi abi;
@@ -20,7 +20,7 @@ final class KvSerializer {
     private final MemorySegment context;
     private final SlidingWindow window;
 
-    /** The state of the positions from {@code first} to before {@code end}. */
+    /** The state of the positions {@code [first, end)}. */
     private record Part(int first, int end, MemorySegment state) {}
 
     KvSerializer(LlamaLibrary library, MemorySegment context, SlidingWindow window) {
@@ -30,7 +30,7 @@ final class KvSerializer {
         this.window = window;
     }
 
-    /** What a sequence of so many positions takes when it is saved. */
+    /** The serialized size of a sequence. */
     long bytes(int sequence, int positions) {
         if (positions <= window.positions()) {
             return calls.stateBytes(context, sequence);
@@ -44,75 +44,84 @@ final class KvSerializer {
         return bytes;
     }
 
-    /** Fills {@code target}, which has that many bytes; false if llama.cpp would not. */
+    /**
+     * Serializes a sequence into {@code target}, which must have exactly that size; false on
+     * failure.
+     */
     boolean save(int sequence, int positions, MemorySegment target) {
         if (positions <= window.positions()) {
             return read(sequence, target) == target.byteSize();
         }
-        long at = 0;
+        long offset = 0;
         for (int first = 0; first < positions; first += window.positions()) {
-            MemorySegment rest = target.asSlice(at + Long.BYTES);
-            long bytes = withWindow(sequence, first, part -> read(part, rest));
-            target.set(JAVA_LONG_UNALIGNED, at, bytes);
-            at += Long.BYTES + bytes;
+            MemorySegment remaining = target.asSlice(offset + Long.BYTES);
+            long bytes = withWindow(sequence, first, part -> read(part, remaining));
+            target.set(JAVA_LONG_UNALIGNED, offset, bytes);
+            offset += Long.BYTES + bytes;
         }
-        return at == target.byteSize();
+        return offset == target.byteSize();
     }
 
-    /** Whether bytes from elsewhere are a saved sequence of so many positions. */
-    boolean isSaved(MemorySegment saved, int positions) {
+    /** Checks that bytes from another worker are a saved sequence with this many positions. */
+    boolean isValid(MemorySegment saved, int positions) {
         List<Part> parts = parts(saved, positions);
         return !parts.isEmpty()
                 && parts.stream()
-                        .allMatch(
-                                part -> abi.isState(part.state, part.first, part.end - part.first));
+                        .allMatch(part ->
+                                abi.isValidState(part.state, part.first, part.end - part.first));
     }
 
-    /** Fills an empty sequence; false if there is no room, and it is empty again. */
+    /**
+     * Restores into an empty sequence; returns false and leaves it empty if the KV cache is full.
+     */
     boolean restore(MemorySegment saved, int positions, int sequence) {
         for (Part part : parts(saved, positions)) {
-            // Whatever sequence llama.cpp writes a state to, it empties first.
+            // llama.cpp clears a sequence before restoring into it, so later parts go through
+            // scratch.
             boolean written = part.first == 0 ? write(part, sequence) : append(part, sequence);
             if (!written) {
                 window.truncate(sequence, 0);
                 return false;
             }
-            window.grown(sequence, part.first, part.end);
+            window.onGrown(sequence, part.first, part.end);
         }
         return true;
     }
 
-    /** Empty if the lengths do not add up. */
+    /** Splits a saved sequence into its parts; empty if the lengths are inconsistent. */
     private List<Part> parts(MemorySegment saved, int positions) {
         if (positions <= window.positions()) {
             return List.of(new Part(0, positions, saved));
         }
         List<Part> parts = new ArrayList<>();
-        MemorySegment rest = saved;
+        MemorySegment remaining = saved;
         for (int first = 0; first < positions; first += window.positions()) {
-            long room = rest.byteSize() - Long.BYTES;
-            long bytes = room > 0 ? rest.get(JAVA_LONG_UNALIGNED, 0) : 0;
-            if (bytes < 1 || bytes > room) {
+            long available = remaining.byteSize() - Long.BYTES;
+            long bytes = available > 0 ? remaining.get(JAVA_LONG_UNALIGNED, 0) : 0;
+            if (bytes < 1 || bytes > available) {
                 return List.of();
             }
             int end = Math.min(positions, first + window.positions());
-            parts.add(new Part(first, end, rest.asSlice(Long.BYTES, bytes)));
-            rest = rest.asSlice(Long.BYTES + bytes);
+            parts.add(new Part(first, end, remaining.asSlice(Long.BYTES, bytes)));
+            remaining = remaining.asSlice(Long.BYTES + bytes);
         }
-        return rest.byteSize() == 0 ? parts : List.of();
+        return remaining.byteSize() == 0 ? parts : List.of();
     }
 
-    /** Hands {@code use} a sequence that holds only the window which begins at {@code first}. */
-    private long withWindow(int sequence, int first, IntToLongFunction use) {
+    /**
+     * Calls {@code action} with a scratch sequence that holds only the window starting at {@code
+     * first}.
+     */
+    private long withWindow(int sequence, int first, IntToLongFunction action) {
         abi.copy(context, sequence, window.scratch(), first, first + window.positions());
-        long result = use.applyAsLong(window.scratch());
+        long result = action.applyAsLong(window.scratch());
         abi.truncate(context, window.scratch(), 0);
         return result;
     }
 
     private long read(int sequence, MemorySegment target) {
         long bytes = calls.readState(context, target, sequence);
-        abi.forgetSequence(target);
+        abi.clearSequenceId(target);
         return bytes;
     }
 

@@ -12,20 +12,22 @@ import java.lang.invoke.MethodHandle;
 import java.util.BitSet;
 
 /**
- * Where releases of llama.cpp differ: the layout of the parameter structs, their defaults, the
- * calls that edit the KV cache, and one sampler. Everything else the binding uses is the same in
- * all.
+ * Abstracts the differences between llama.cpp releases: the layout and defaults of the parameter
+ * structs, the calls that edit the KV cache, and one sampler. Everything else that the binding uses
+ * is the same in all releases.
  *
- * <p>A struct's layout cannot be asked for, so each release is recognised twice: by the functions
- * it has, and by whether the defaults it fills in read back as the values they are known to have.
+ * <p>A struct's layout cannot be queried, so a release is identified in two ways: by its exported
+ * functions, and by whether its default parameters read back as the known values.
  */
 abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
-    /** Room for a struct larger than the one expected, so that a mismatch is seen, not suffered. */
+    /**
+     * Larger than any expected struct, so that a mismatch is detected instead of corrupting memory.
+     */
     private static final int PROBE_BYTES = 4096;
 
-    static final ValueLayout.OfInt COUNT = ValueLayout.JAVA_INT_UNALIGNED;
+    static final ValueLayout.OfInt STATE_INT = ValueLayout.JAVA_INT_UNALIGNED;
 
-    private static final byte UNTOUCHED = (byte) 0xA5;
+    private static final byte CANARY = (byte) 0xA5;
 
     private final StructLayout modelLayout;
     private final StructLayout contextLayout;
@@ -43,13 +45,13 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         openContext = symbols.of("llama_init_from_model", ADDRESS, ADDRESS, contextLayout);
     }
 
-    /** Picks the ABI of a library, or refuses it. */
+    /** Selects the ABI that matches a library, or throws if none does. */
     static LlamaAbi of(Symbols symbols, String library) {
         if (symbols.has("llama_version") && symbols.has("llama_memory_seq_rm")) {
             LlamaVersion version = LlamaVersion.of(symbols);
             for (ParameterLayout layout : ParameterLayout.of(version)) {
                 LlamaAbi abi = new AbiVersioned(symbols, version, layout);
-                if (abi.isAsExpected()) {
+                if (abi.matchesLibrary()) {
                     return abi;
                 }
             }
@@ -57,7 +59,7 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         }
         if (symbols.has("llama_kv_self_seq_rm") && !symbols.has("llama_memory_seq_rm")) {
             LlamaAbi abi = new AbiB4916(symbols);
-            if (abi.isAsExpected()) {
+            if (abi.matchesLibrary()) {
                 return abi;
             }
         }
@@ -74,20 +76,23 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
                         + " bundled library or one of those");
     }
 
-    private boolean isAsExpected() {
+    private boolean matchesLibrary() {
         try (Arena arena = Arena.ofConfined()) {
-            MemorySegment probe = arena.allocate(PROBE_BYTES, 16).fill(UNTOUCHED);
+            MemorySegment probe = arena.allocate(PROBE_BYTES, 16).fill(CANARY);
             Struct model = modelDefaults(probe);
-            boolean modelFits = isUntouchedAfter(probe, modelLayout) && knowsModel(model);
-            probe.fill(UNTOUCHED);
+            boolean modelMatches =
+                    isUntouchedAfter(probe, modelLayout) && hasExpectedModelDefaults(model);
+            probe.fill(CANARY);
             Struct context = contextDefaults(probe);
-            return modelFits && isUntouchedAfter(probe, contextLayout) && knowsContext(context);
+            return modelMatches
+                    && isUntouchedAfter(probe, contextLayout)
+                    && hasExpectedContextDefaults(context);
         }
     }
 
     private static boolean isUntouchedAfter(MemorySegment probe, StructLayout layout) {
-        for (long at = layout.byteSize(); at < probe.byteSize(); at++) {
-            if (probe.get(JAVA_BYTE, at) != UNTOUCHED) {
+        for (long offset = layout.byteSize(); offset < probe.byteSize(); offset++) {
+            if (probe.get(JAVA_BYTE, offset) != CANARY) {
                 return false;
             }
         }
@@ -96,65 +101,66 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
 
     private Struct modelDefaults(MemorySegment memory) {
         try {
-            SegmentAllocator here = (size, align) -> memory.asSlice(0, size);
-            return new Struct(modelLayout, (MemorySegment) modelDefaults.invokeExact(here));
+            SegmentAllocator allocator = (size, align) -> memory.asSlice(0, size);
+            return new Struct(modelLayout, (MemorySegment) modelDefaults.invokeExact(allocator));
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     private Struct contextDefaults(MemorySegment memory) {
         try {
-            SegmentAllocator here = (size, align) -> memory.asSlice(0, size);
-            return new Struct(contextLayout, (MemorySegment) contextDefaults.invokeExact(here));
+            SegmentAllocator allocator = (size, align) -> memory.asSlice(0, size);
+            return new Struct(
+                    contextLayout, (MemorySegment) contextDefaults.invokeExact(allocator));
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     /**
      * Loads a GGUF file.
      *
-     * @param gpuLayers how many blocks go to a GPU, where the library has one
-     * @return the model, or NULL when llama.cpp refuses; its log then says why
+     * @param gpuLayers layers to offload, if the library has a GPU backend
+     * @return the model, or NULL on failure; llama.cpp's log then has the reason
      */
     final MemorySegment loadModel(String path, int gpuLayers) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = modelDefaults(arena.allocate(modelLayout));
-            fillModel(params, gpuLayers);
+            setModelParams(params, gpuLayers);
             return (MemorySegment) loadModel.invokeExact(arena.allocateFrom(path), params.memory());
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Opens a context, or returns NULL when llama.cpp refuses; its log then says why. */
-    final MemorySegment openContext(MemorySegment model, ContextConfig wish) {
+    /** Creates a context, or returns NULL on failure; llama.cpp's log then has the reason. */
+    final MemorySegment openContext(MemorySegment model, ContextConfig config) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = contextDefaults(arena.allocate(contextLayout));
-            StageOptions options = wish.options();
+            StageOptions options = config.options();
             params.set("n_ctx", options.kvCells())
                     .set("n_batch", options.maxRows())
                     .set("n_ubatch", options.maxRows())
-                    .set("n_seq_max", wish.sequences())
+                    .set("n_seq_max", config.sequences())
                     .set("n_threads", options.threads())
                     .set("n_threads_batch", options.threads())
                     .set("pooling_type", 0)
                     .set("type_k", options.kvType().ggmlType)
                     .set("type_v", options.kvType().ggmlType)
-                    .set("cb_eval", wish.evalCallback())
-                    .set("embeddings", wish.hiddenStates())
-                    .set("offload_kqv", wish.gpu())
+                    .set("cb_eval", config.evalCallback())
+                    .set("embeddings", config.hiddenStates())
+                    .set("offload_kqv", config.gpu())
                     .set("no_perf", true);
-            fillContext(params, wish);
+            setContextParams(params, config);
             return (MemorySegment) openContext.invokeExact(model, params.memory());
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** The defaults that all releases share, as a check of the layout. */
-    boolean knowsContext(Struct params) {
+    /** Verifies the layout against the context defaults that all releases share. */
+    boolean hasExpectedContextDefaults(Struct params) {
         return params.getInt("n_ctx") == 512
                 && params.getInt("n_batch") == 2048
                 && params.getInt("n_ubatch") == 512
@@ -171,8 +177,8 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
                 && params.getPointer("abort_callback") == 0;
     }
 
-    /** Whether the model's parameters that all releases share read back as they should. */
-    boolean knowsModel(Struct params) {
+    /** Verifies the layout against the model defaults that all releases share. */
+    boolean hasExpectedModelDefaults(Struct params) {
         return params.getPointer("devices") == 0
                 && params.getInt("split_mode") == 1
                 && params.getPointer("tensor_split") == 0
@@ -181,52 +187,50 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
                 && params.getBool("check_tensors") == 0;
     }
 
-    void fillModel(Struct params, int gpuLayers) {
+    void setModelParams(Struct params, int gpuLayers) {
         params.set("n_gpu_layers", gpuLayers);
     }
 
-    abstract void fillContext(Struct params, ContextConfig wish);
+    abstract void setContextParams(Struct params, ContextConfig config);
 
-    /** Whether contexts of such options use the library's flash attention. */
+    /** True if contexts with these options use flash attention. */
     boolean flashAttention(StageOptions options) {
         return false;
     }
 
-    /** How messages name the release. */
+    /** The release name for messages. */
     abstract String release();
 
-    /** Sequences a context can tell apart at most. */
+    /** The maximum number of sequences in a context. */
     abstract int maxSequences();
 
     /**
      * Computes a batch.
      *
-     * @return 0 for success, else llama.cpp's code
+     * @return 0 on success, otherwise llama.cpp's error code
      */
     int decode(ContextBindings calls, MemorySegment context, MemorySegment batch) {
         return calls.decode(context, batch);
     }
 
-    /** The same for a batch whose input comes in the midst of it. */
-    int decodeLate(ContextBindings calls, MemorySegment context, MemorySegment batch) {
+    /** Computes a batch whose input arrives during the call. */
+    int decodeDeferred(ContextBindings calls, MemorySegment context, MemorySegment batch) {
         return calls.decode(context, batch);
     }
 
-    /** Called in the midst of {@link #decodeLate} when the input has come. */
-    void beforeComputing() {}
+    /** Called during {@link #decodeDeferred} when the input has arrived. */
+    void onDeferredInput() {}
 
-    /** Whether the model keeps a running state and no KV. */
+    /** True if the model has a recurrent state and no KV cache. */
     abstract boolean isRecurrent(MemorySegment model);
 
-    /** Whether the model keeps a running state beside its KV. */
+    /** True if the model has both a recurrent state and a KV cache. */
     boolean isHybrid(MemorySegment model) {
         return false;
     }
 
-    /**
-     * Positions behind which llama.cpp lets some keys and values of the model go; 0: it keeps all.
-     */
-    int window(MemorySegment model) {
+    /** The window beyond which llama.cpp may evict some of the model's KV; 0 if it keeps all. */
+    int slidingWindow(MemorySegment model) {
         return 0;
     }
 
@@ -234,25 +238,26 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     abstract void truncate(MemorySegment context, int sequence, int position);
 
     /**
-     * Whether a sequence's state, as {@code llama_state_seq_get_data} writes it, begins as that of
-     * so many positions from {@code first} on does, each once. What comes behind, keys and values,
-     * llama.cpp measures itself when it reads them.
+     * Validates the header of a state from {@code llama_state_seq_get_data}: it must list exactly
+     * {@code positions} positions starting at {@code first}, each once. llama.cpp validates the
+     * size of the keys and values that follow when it reads them.
      */
-    final boolean isState(MemorySegment state, int first, int positions) {
-        int[] head = stateHead();
-        long cells = (long) head.length * Integer.BYTES;
-        long end = cells + Integer.BYTES + positions * cellBytes();
-        if (state.byteSize() < end || state.get(COUNT, cells) != positions) {
+    final boolean isValidState(MemorySegment state, int first, int positions) {
+        int[] header = stateHeader();
+        long cellCountOffset = (long) header.length * Integer.BYTES;
+        long end = cellCountOffset + Integer.BYTES + positions * cellBytes();
+        if (state.byteSize() < end || state.get(STATE_INT, cellCountOffset) != positions) {
             return false;
         }
-        for (int i = 0; i < head.length; i++) {
-            if (state.get(COUNT, (long) i * Integer.BYTES) != head[i]) {
+        for (int i = 0; i < header.length; i++) {
+            if (state.get(STATE_INT, (long) i * Integer.BYTES) != header[i]) {
                 return false;
             }
         }
         BitSet seen = new BitSet(positions);
         for (int i = 0; i < positions; i++) {
-            int position = state.get(COUNT, cells + Integer.BYTES + i * cellBytes()) - first;
+            int position =
+                    state.get(STATE_INT, cellCountOffset + Integer.BYTES + i * cellBytes()) - first;
             if (position < 0 || position >= positions || seen.get(position)) {
                 return false;
             }
@@ -261,30 +266,29 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         return true;
     }
 
-    /** What a sequence's state begins with, before it says of how many cells it is. */
-    abstract int[] stateHead();
+    /** The header of a sequence's state, before the cell count. */
+    abstract int[] stateHeader();
 
-    /** Takes out of a state which sequence it was of, where that is in it. */
-    void forgetSequence(MemorySegment state) {}
+    /** Clears the sequence id in a serialized state, if the format has one. */
+    void clearSequenceId(MemorySegment state) {}
 
-    /** Bytes that stand for one cell behind that, its position first. */
+    /** The size of one cell's metadata after the cell count; it starts with the position. */
     abstract long cellBytes();
 
     /**
-     * Makes {@code to} share the positions of {@code from} from {@code first} to before {@code
-     * end}.
+     * Makes sequence {@code to} share the positions {@code [first, end)} of sequence {@code from}.
      */
     abstract void copy(MemorySegment context, int from, int to, int first, int end);
 
     /**
-     * Whether a result of {@code llama_decode} says that the KV cache has no room for the batch.
+     * True if this {@code llama_decode} result means that the batch does not fit in the KV cache.
      */
-    abstract boolean meansNoRoom(int code);
+    abstract boolean isKvCacheFull(int code);
 
-    /** Opens a sampler that penalizes the last {@code window} tokens it was told of. */
+    /** Creates a sampler that penalizes the last {@code window} tokens that it accepted. */
     abstract MemorySegment penalties(
             int vocabulary, int window, float repetition, float frequency, float presence);
 
-    /** Moves the used KV cells together; false where a batch needs no contiguous cells. */
+    /** Defragments the KV cache; false if this release does not need contiguous cells. */
     abstract boolean compact(MemorySegment context);
 }

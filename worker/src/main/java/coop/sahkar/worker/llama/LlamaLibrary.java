@@ -20,9 +20,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A loaded llama.cpp. Loading the same one twice is cheap: the system gives the same library again.
- * It stays loaded until the process ends, because its threads and its log outlive any one use of
- * it. Safe for use by many threads.
+ * A loaded llama.cpp library. Loading it twice is cheap, because the OS returns the same library.
+ * It stays loaded until the process ends, because its threads and its log callback outlive any one
+ * use. Thread-safe.
  */
 public final class LlamaLibrary {
     private static final Logger LOG = LoggerFactory.getLogger(LlamaLibrary.class);
@@ -42,11 +42,12 @@ public final class LlamaLibrary {
 
     private static final Pattern CPU_BACKEND = Pattern.compile("(lib)?ggml-cpu.*\\.(so|dylib|dll)");
 
-    /** Where a release lies in its own folder, in a clone, and where it was installed. */
-    private static final List<String> PLACES = List.of("", "build/bin", "lib", "lib64", "bin");
+    /** Where the libraries are in an unpacked release, a source build and an installation. */
+    private static final List<String> LIBRARY_SUBDIRS =
+            List.of("", "build/bin", "lib", "lib64", "bin");
 
-    /** Never closed: what is loaded here stays loaded. */
-    private static final Arena PROCESS = Arena.ofShared();
+    /** Never closed, so that libraries stay loaded. */
+    private static final Arena PROCESS_ARENA = Arena.ofShared();
 
     private final Symbols symbols;
     private final LlamaAbi abi;
@@ -55,30 +56,31 @@ public final class LlamaLibrary {
     private final ContextBindings contexts;
     private final SamplerBindings samplers;
 
-    private final @Nullable GgmlDevices cards;
-    private final @Nullable Path drivers;
+    private final @Nullable GgmlDevices devices;
+    private final @Nullable Path gpuBackendDir;
     private final List<String> backendFailures = new ArrayList<>();
-    private boolean driversLoaded;
-    private volatile boolean cardsFailed;
+    private boolean gpuBackendsLoaded;
+    private volatile boolean gpuFailed;
 
     private LlamaLibrary(Symbols symbols, LlamaAbi abi, @Nullable Path folder) {
         this.symbols = symbols;
         this.abi = abi;
-        cards = abi instanceof AbiVersioned ? new GgmlDevices(symbols) : null;
-        drivers = folder == null ? null : folder.resolve("cards");
+        devices = abi instanceof AbiVersioned ? new GgmlDevices(symbols) : null;
+        gpuBackendDir = folder == null ? null : folder.resolve("cards");
         models = new ModelBindings(symbols);
         contexts = new ContextBindings(symbols);
         samplers = new SamplerBindings(symbols, abi);
-        log = LlamaLog.install(symbols, PROCESS);
+        log = LlamaLog.install(symbols, PROCESS_ARENA);
     }
 
     /**
-     * The library that comes with this program: the release in its distribution, or, where that has
-     * none for this machine or it does not load, the old one.
+     * Loads the release bundled with the distribution, or falls back to b4916 if there is none for
+     * this platform or it does not load.
      *
-     * @param home where the distribution was unpacked; null: there is none
-     * @param cache where the old one is unpacked
-     * @throws StageException if neither is there for this machine, or can be unpacked and loaded
+     * @param home the distribution's directory; null if there is none
+     * @param cache where b4916 is extracted
+     * @throws StageException if neither is available for this platform or can be extracted and
+     *     loaded
      */
     public static LlamaLibrary bundled(@Nullable Path home, Path cache) throws StageException {
         if (home != null) {
@@ -88,12 +90,10 @@ public final class LlamaLibrary {
                 LOG.warn("{}", fallbackWarning(e));
             }
         }
-        return old(cache);
+        return legacy(cache);
     }
 
-    /**
-     * Why workers of the distribution at {@code home} use the old library; empty if they do not.
-     */
+    /** Why workers of the distribution at {@code home} fall back to b4916; empty if they do not. */
     public static Optional<String> fallbackWarning(Path home) {
         try {
             var _ = current(home);
@@ -109,47 +109,47 @@ public final class LlamaLibrary {
     }
 
     private static LlamaLibrary current(Path home) throws StageException {
-        Optional<Path> release = BundledRelease.in(home);
+        Optional<Path> release = BundledRelease.find(home);
         if (release.isEmpty()) {
             throw new StageException(
                     "this build has no current llama.cpp for %s; build again on this system with a network, or name a release with --llama"
-                            .formatted(BundledRelease.here()));
+                            .formatted(BundledRelease.currentPlatform()));
         }
         return inDirectory(release.get());
     }
 
     /**
-     * llama.cpp b4916, which comes as a Java library, unpacked under {@code cache} where needed.
+     * Loads llama.cpp b4916 from its Java artifact, extracting it under {@code cache} if needed.
      *
-     * @throws StageException if there is none for this platform, or it cannot be unpacked or loaded
+     * @throws StageException if there is none for this platform, or it cannot be extracted or
+     *     loaded
      */
-    public static LlamaLibrary old(Path cache) throws StageException {
+    public static LlamaLibrary legacy(Path cache) throws StageException {
         Path file = BundledLibrary.unpack(cache);
         return load(file, List.of(file), false);
     }
 
     /**
-     * A llama.cpp release that was unpacked, built or installed in {@code directory}: its {@code
-     * libllama} with the {@code libggml} files beside it, whose backends (processors, GPUs) are
-     * loaded too.
+     * Loads a llama.cpp release that was unpacked, built or installed in {@code directory}: {@code
+     * libllama}, the {@code libggml} files next to it, and their CPU and GPU backends.
      *
-     * @throws StageException if there is no such library, or Sahkar does not know the release
+     * @throws StageException if there is no such library, or the release is not supported
      */
     public static LlamaLibrary inDirectory(Path directory) throws StageException {
-        List<Path> files = parts(directory.toAbsolutePath());
+        List<Path> files = libraryFiles(directory.toAbsolutePath());
         return load(files.getLast(), files, true);
     }
 
-    /** The files of a release that are loaded, in that order; the last is llama itself. */
-    static List<Path> parts(Path directory) throws StageException {
-        for (String place : PLACES) {
-            Path folder = directory.resolve(place);
-            if (!place.isEmpty() && !Files.isDirectory(folder)) {
+    /** The library files of a release in load order; the last is llama itself. */
+    static List<Path> libraryFiles(Path directory) throws StageException {
+        for (String subdir : LIBRARY_SUBDIRS) {
+            Path folder = directory.resolve(subdir);
+            if (!subdir.isEmpty() && !Files.isDirectory(folder)) {
                 continue;
             }
             Optional<Path> llama = find(folder, LLAMA);
             if (llama.isPresent()) {
-                // What llama needs comes first: Windows would not look for it in this folder.
+                // Dependencies come first, because Windows would not search this folder for them.
                 List<Path> files = new ArrayList<>();
                 find(folder, GGML_BASE).ifPresent(files::add);
                 find(folder, GGML).ifPresent(files::add);
@@ -189,8 +189,8 @@ public final class LlamaLibrary {
             LlamaAbi abi = LlamaAbi.of(symbols, origin.toString());
             @Nullable Path folder = backends ? origin.getParent() : null;
             LlamaLibrary library = new LlamaLibrary(symbols, abi, folder);
-            start(symbols, folder);
-            if (folder != null && library.cards != null && !library.cards.anyDevice()) {
+            initBackends(symbols, folder);
+            if (folder != null && library.devices != null && !library.devices.hasAnyDevice()) {
                 // ggml skips a backend that does not load, without a message.
                 throw cannotLoad(find(folder, CPU_BACKEND).orElse(folder.resolve("ggml-cpu")));
             }
@@ -202,7 +202,7 @@ public final class LlamaLibrary {
 
     private static SymbolLookup open(Path file) {
         try {
-            return SymbolLookup.libraryLookup(file.toAbsolutePath(), PROCESS);
+            return SymbolLookup.libraryLookup(file.toAbsolutePath(), PROCESS_ARENA);
         } catch (IllegalArgumentException e) {
             throw cannotLoad(file);
         }
@@ -217,7 +217,7 @@ public final class LlamaLibrary {
                 "the library %s cannot be loaded: %s".formatted(file, cause));
     }
 
-    private static void start(Symbols symbols, @Nullable Path backends) {
+    private static void initBackends(Symbols symbols, @Nullable Path backends) {
         try (Arena arena = Arena.ofConfined()) {
             if (backends != null && symbols.has("ggml_backend_load_all_from_path")) {
                 MethodHandle loadAll = symbols.ofVoid("ggml_backend_load_all_from_path", ADDRESS);
@@ -227,7 +227,7 @@ public final class LlamaLibrary {
             MethodHandle init = symbols.ofVoid("llama_backend_init");
             init.invokeExact();
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -236,57 +236,58 @@ public final class LlamaLibrary {
         return abi.release();
     }
 
-    /** Sequences one stage can tell apart at most. */
+    /** The maximum number of sequences per stage. */
     public int maxSequences() {
         return abi.maxSequences();
     }
 
     /**
-     * The graphics cards that it can compute with now. What the distribution brings to drive them
-     * is loaded at the first call, which takes memory and a moment. None, once one has failed.
+     * The GPUs that are currently usable; empty once any GPU has failed. The first call loads the
+     * distribution's GPU backends, which takes some time and memory.
      */
-    public synchronized List<Gpu> cards() throws StageException {
-        if (cards == null || cardsFailed) {
+    public synchronized List<Gpu> gpus() throws StageException {
+        if (devices == null || gpuFailed) {
             return List.of();
         }
-        if (!driversLoaded && drivers != null && Files.isDirectory(drivers)) {
-            try (Stream<Path> files = Files.list(drivers)) {
-                for (Path driver : files.sorted().toList()) {
-                    if (!cards.load(driver)) {
-                        LOG.debug("{} does not load", driver);
-                        LoadFailure.of(driver)
+        if (!gpuBackendsLoaded && gpuBackendDir != null && Files.isDirectory(gpuBackendDir)) {
+            try (Stream<Path> files = Files.list(gpuBackendDir)) {
+                for (Path backend : files.sorted().toList()) {
+                    if (!devices.load(backend)) {
+                        LOG.debug("{} does not load", backend);
+                        LoadFailure.of(backend)
                                 .ifPresent(cause ->
                                         backendFailures.add(
                                                 "%s cannot be loaded: %s"
-                                                        .formatted(driver.getFileName(), cause)));
+                                                        .formatted(backend.getFileName(), cause)));
                     }
                 }
             } catch (IOException e) {
-                throw new StageException("the folder " + drivers + " cannot be read: " + e, e);
+                throw new StageException(
+                        "the folder " + gpuBackendDir + " cannot be read: " + e, e);
             }
         }
-        driversLoaded = true;
-        return cards.list();
+        gpuBackendsLoaded = true;
+        return devices.listGpus();
     }
 
-    /** Why GPU backends did not load in {@link #cards}, with what to install. */
+    /** Why GPU backends did not load in {@link #devices}, with what to install. */
     public synchronized List<String> backendFailures() {
         return List.copyOf(backendFailures);
     }
 
-    /** A card has not computed what it should have: none is used any more in this process. */
-    public void cardFailed() {
-        cardsFailed = true;
+    /** Records a GPU failure; this process uses no GPU afterwards. */
+    public void markGpuFailed() {
+        gpuFailed = true;
     }
 
-    /** Has this process begin anew, without cards, if one of their drivers ends it. */
-    public void restartIfDriversFail() {
-        GpuCrashRestart.arm(symbols, PROCESS);
+    /** Makes this process restart without GPUs if a GPU driver crashes it. */
+    public void restartOnGpuCrash() {
+        GpuCrashRestart.install(symbols, PROCESS_ARENA);
     }
 
-    /** Whether that was said. */
-    public boolean cardHasFailed() {
-        return cardsFailed;
+    /** True after {@link #markGpuFailed} was called. */
+    public boolean hasGpuFailed() {
+        return gpuFailed;
     }
 
     LlamaAbi abi() {

@@ -15,9 +15,9 @@ import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
 /**
- * llama.cpp's log, line by line, through SLF4J. It is chatty: what it calls information is debug
- * here, what it calls a warning is information. The last errors are kept, because they are the only
- * explanation that a failed load gives.
+ * Forwards llama.cpp's log to SLF4J, line by line. llama.cpp is verbose, so levels are lowered: its
+ * info becomes debug and its warning becomes info. Recent errors are kept, because they are the
+ * only explanation of a failed load.
  */
 final class LlamaLog {
     private static final Logger LOG = LoggerFactory.getLogger(LlamaLog.class);
@@ -35,7 +35,7 @@ final class LlamaLog {
     private final StringBuilder errors = new StringBuilder();
     private int lineLevel = INFO;
 
-    /** Sends the log of a library here, from now on and until the process ends. */
+    /** Redirects a library's log for the rest of the process's life. */
     static LlamaLog install(Symbols symbols, Arena arena) {
         LlamaLog log = new LlamaLog();
         try {
@@ -60,11 +60,11 @@ final class LlamaLog {
             set.invokeExact(stub, MemorySegment.NULL);
             return log;
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Called by llama.cpp, on any thread. An exception that escaped would end the process. */
+    /** Called by llama.cpp, on any thread. An escaping exception would abort the process. */
     @SuppressWarnings("unused")
     private void onText(int level, MemorySegment text, MemorySegment userData) {
         try {
@@ -72,20 +72,20 @@ final class LlamaLog {
                 append(level, text.reinterpret(Long.MAX_VALUE).getString(0));
             }
         } catch (Throwable t) {
-            reportOnce(t);
+            reportFailure(t);
         }
     }
 
-    private static void reportOnce(Throwable t) {
+    private static void reportFailure(Throwable t) {
         try {
             LOG.debug("a line of llama.cpp's log was lost", t);
-        } catch (Throwable again) {
-            // A logger that throws twice has nowhere left to say so.
+        } catch (Throwable secondFailure) {
+            // The logger itself is failing, so there is nowhere to report this.
             return;
         }
     }
 
-    /** Joins the parts of a line; a part without a line's end waits for the next. */
+    /** Assembles lines from fragments; a fragment without a newline waits for the next. */
     synchronized void append(int level, String text) {
         if (level != CONTINUED) {
             flush();
@@ -124,11 +124,11 @@ final class LlamaLog {
         };
     }
 
-    synchronized void forgetErrors() {
+    synchronized void clearErrors() {
         errors.setLength(0);
     }
 
-    /** What went wrong since {@link #forgetErrors}, in llama.cpp's words; may be empty. */
+    /** llama.cpp's error messages since {@link #clearErrors}; may be empty. */
     synchronized String errors() {
         flush();
         return errors.length() <= MAX_ERROR_CHARS

@@ -16,16 +16,16 @@ import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * The weights of one shard, in native memory and never on the Java heap. Many stages may compute
- * with one model; it is closed after them. Safe for use by many threads; what is called after
- * {@link #close} throws {@link IllegalStateException}.
+ * The weights of one shard, in native memory and never on the Java heap. Several stages may share a
+ * model; close it after them. Thread-safe; calls after {@link #close} throw {@link
+ * IllegalStateException}.
  */
 public final class LlamaModel implements AutoCloseable {
     private static final byte[] MAGIC = "GGUF".getBytes(UTF_8);
     private static final int METADATA_BYTES = 4096;
 
-    /** Loads one after the other, so that the errors in llama.cpp's log are those of this load. */
-    private static final ReentrantLock LOADING = new ReentrantLock();
+    /** Serializes loads, so that the errors in llama.cpp's log belong to the current load. */
+    private static final ReentrantLock LOAD_LOCK = new ReentrantLock();
 
     private final LlamaLibrary library;
     private final Path file;
@@ -46,27 +46,27 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /**
-     * Loads a shard, or a whole model, from a GGUF file.
+     * Loads a shard or a whole model from a GGUF file.
      *
-     * @param gpuLayers how many of its blocks go to a GPU, where the library has one; 0 is none
-     * @throws StageException if the file is not there, damaged, or of a kind that cannot be served
+     * @param gpuLayers layers to offload, if the library has a GPU backend; 0 for none
+     * @throws StageException if the file is missing, damaged or unsupported
      */
     public static LlamaModel load(LlamaLibrary library, Path file, int gpuLayers)
             throws StageException {
         checkFile(file);
         MemorySegment raw;
-        LOADING.lock();
+        LOAD_LOCK.lock();
         try {
-            library.log().forgetErrors();
+            library.log().clearErrors();
             raw = library.abi().loadModel(file.toAbsolutePath().toString(), gpuLayers);
             if (raw.address() == 0) {
-                throw refused(file, library.log().errors());
+                throw loadFailure(file, library.log().errors());
             }
         } finally {
-            LOADING.unlock();
+            LOAD_LOCK.unlock();
         }
         LlamaModel model = new LlamaModel(library, file, gpuLayers, raw);
-        model.refuseUnservable();
+        model.checkSupported();
         return model;
     }
 
@@ -81,7 +81,7 @@ public final class LlamaModel implements AutoCloseable {
         }
     }
 
-    private static StageException refused(Path file, String errors) {
+    private static StageException loadFailure(Path file, String errors) {
         return new StageException(
                 "llama.cpp cannot load "
                         + file
@@ -89,7 +89,7 @@ public final class LlamaModel implements AutoCloseable {
                         + "; fetch the file again, or use a model that this llama.cpp supports");
     }
 
-    private void refuseUnservable() throws StageException {
+    private void checkSupported() throws StageException {
         boolean recurrent = library.abi().isRecurrent(handle);
         if (recurrent || library.models().hasEncoder(handle)) {
             close();
@@ -103,42 +103,42 @@ public final class LlamaModel implements AutoCloseable {
         }
     }
 
-    /** Floats of one hidden state. */
+    /** Floats per hidden state. */
     public int width() {
         return library.models().width(handle);
     }
 
-    /** Blocks in this file. */
+    /** The number of layers in this file. */
     public int blocks() {
         return library.models().blocks(handle);
     }
 
-    /** Positions of the longest text that the model was trained on. */
+    /** The training context length in tokens. */
     public int trainedContext() {
         return library.models().trainedContext(handle);
     }
 
     /**
-     * Positions that it can tell apart. Where each has an embedding, llama.cpp ends the process at
-     * the first that has none.
+     * The maximum number of positions. With learned position embeddings, llama.cpp aborts at the
+     * first position that has none.
      */
-    int mostPositions() {
+    int maxPositions() {
         return metadata("general.architecture").filter("gpt2"::equals).isPresent()
                 ? trainedContext()
                 : Integer.MAX_VALUE;
     }
 
     /**
-     * A value of the file's metadata as text, such as {@code general.architecture} or {@code
-     * tokenizer.chat_template}; nothing for arrays and keys it lacks.
+     * Reads a metadata value as text, such as {@code general.architecture} or {@code
+     * tokenizer.chat_template}; empty for arrays and missing keys.
      */
     public Optional<String> metadata(String key) {
-        try (Arena call = Arena.ofConfined()) {
-            MemorySegment name = call.allocateFrom(key);
-            MemorySegment value = call.allocate(METADATA_BYTES);
+        try (Arena callArena = Arena.ofConfined()) {
+            MemorySegment name = callArena.allocateFrom(key);
+            MemorySegment value = callArena.allocate(METADATA_BYTES);
             int length = library.models().metadata(handle, name, value);
             if (length >= METADATA_BYTES) {
-                value = call.allocate(length + 1L);
+                value = callArena.allocate(length + 1L);
                 length = library.models().metadata(handle, name, value);
             }
             return length < 0
@@ -151,7 +151,7 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /**
-     * The tokens of the model; valid as long as the model is open.
+     * The model's vocabulary; valid while the model is open.
      *
      * @throws IllegalStateException if this is a middle shard, which has none
      */
@@ -163,10 +163,11 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /**
-     * Opens a stage; the calling thread owns it from then on.
+     * Opens a stage, owned by the calling thread.
      *
-     * @param span the blocks that this file holds, of the whole model's {@code blockCount}
-     * @throws StageException if the file holds another number of blocks, or memory is short
+     * @param span the layers in this file, out of the whole model's {@code blockCount}
+     * @throws StageException if the file has a different number of layers, or memory is
+     *     insufficient
      */
     public LlamaStage openStage(Span span, int blockCount, StageOptions options)
             throws StageException {
@@ -174,21 +175,21 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /** Opens the stage of a file that holds a whole model. */
-    public LlamaStage openWhole(StageOptions options) throws StageException {
+    public LlamaStage openUnsplit(StageOptions options) throws StageException {
         return openStage(new Span(0, blocks()), blocks(), options);
     }
 
-    /** Whether it keeps a running state beside its KV. */
-    boolean hybrid() {
+    /** True if the model has both a recurrent state and a KV cache. */
+    boolean isHybrid() {
         return library.abi().isHybrid(handle);
     }
 
     /**
-     * Positions of its {@link SlidingWindow}. A hybrid's {@link RecurrentCheckpoints} keep what it
-     * needs.
+     * The {@link SlidingWindow} size; none for a hybrid, whose {@link RecurrentCheckpoints} retain
+     * its KV.
      */
-    int window() {
-        int positions = hybrid() ? 0 : library.abi().window(handle);
+    int slidingWindow() {
+        int positions = isHybrid() ? 0 : library.abi().slidingWindow(handle);
         return positions > 0 ? positions : SlidingWindow.NONE;
     }
 
@@ -204,17 +205,17 @@ public final class LlamaModel implements AutoCloseable {
         return file;
     }
 
-    /** Opens a context; it counts as open until {@link #contextClosed}. */
-    synchronized MemorySegment openContext(ContextConfig wish) throws StageException {
+    /** Opens a context; it counts as open until {@link #onContextClosed}. */
+    synchronized MemorySegment openContext(ContextConfig config) throws StageException {
         MemorySegment context;
-        LOADING.lock();
+        LOAD_LOCK.lock();
         try {
-            library.log().forgetErrors();
-            context = library.abi().openContext(handle, wish);
+            library.log().clearErrors();
+            context = library.abi().openContext(handle, config);
             if (context.address() == 0) {
                 throw new StageException(
                         "llama.cpp cannot open a context of "
-                                + wish.options().kvCells()
+                                + config.options().kvCells()
                                 + " positions for "
                                 + file
                                 + " ("
@@ -222,13 +223,13 @@ public final class LlamaModel implements AutoCloseable {
                                 + "); lower the number of positions, or free memory");
             }
         } finally {
-            LOADING.unlock();
+            LOAD_LOCK.unlock();
         }
         openStages++;
         return context;
     }
 
-    synchronized void contextClosed() {
+    synchronized void onContextClosed() {
         openStages--;
     }
 

@@ -6,7 +6,7 @@ import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
 
-/** One of the {@link KvSerializer}. Nothing but the stage that made it can read it. */
+/** A sequence's KV, serialized by {@link KvSerializer}. Only its own stage can restore it. */
 final class LlamaOffloadedKv implements OffloadedKv {
     private static final int ALIGNMENT = 64;
 
@@ -15,7 +15,7 @@ final class LlamaOffloadedKv implements OffloadedKv {
     private final int positions;
     private final MemorySegment state;
 
-    /** With memory for so many bytes, not filled yet. */
+    /** Allocates a buffer of {@code bytes}, for the caller to fill. */
     LlamaOffloadedKv(LlamaStage stage, int positions, long bytes) {
         this.stage = stage;
         this.positions = positions;
@@ -41,7 +41,7 @@ final class LlamaOffloadedKv implements OffloadedKv {
     }
 
     @Override
-    public ByteBuffer piece(long offset, int length) {
+    public ByteBuffer read(long offset, int length) {
         byte[] copy = new byte[length];
         MemorySegment.copy(state, ValueLayout.JAVA_BYTE, offset, copy, 0, length);
         return ByteBuffer.wrap(copy).asReadOnlyBuffer();

@@ -14,13 +14,14 @@ import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Selects a token: logit bias, bans, the {@link SamplerChain}, and then the likeliest candidate or
- * a random one. If the grammar rejects the result, selection runs again on the tokens that the
- * grammar allows, with another random number: checking one token is cheap, checking all is not. A
- * banned token is selected only if the grammar allows no other.
+ * Selects a token: applies logit bias, bans and the {@link SamplerChain}, then takes the argmax or
+ * samples. If the grammar rejects the result, selection runs again on the tokens that the grammar
+ * allows, with another random number: checking one token is cheap, checking all is not. A banned
+ * token is selected only if the grammar allows no other.
  *
- * <p>The draw is ours: llama.cpp's depends on the C++ library it was built with, and a token must
- * come out the same on every tail. {@link PositionRandom} and {@link Candidates#draw} define it.
+ * <p>llama.cpp's final sampling step is not used: it depends on the C++ standard library of the
+ * build, and every tail must select the same token. {@link PositionRandom} and {@link
+ * Candidates#sample} define the replacement.
  */
 final class LlamaSampler implements TokenSampler {
     private final SamplerBindings calls;
@@ -34,6 +35,8 @@ final class LlamaSampler implements TokenSampler {
     private boolean closed;
 
     /**
+     * Creates a sampler.
+     *
      * @param vocabulary llama.cpp's handle
      * @param tokenText the text of a token, control tokens included
      */
@@ -43,7 +46,7 @@ final class LlamaSampler implements TokenSampler {
             MemorySegment vocabulary,
             IntFunction<byte[]> tokenText,
             Sampling sampling) {
-        requireUsable(sampling, candidates.vocabulary());
+        validate(sampling, candidates.vocabularySize());
         this.calls = calls;
         this.candidates = candidates;
         this.sampling = sampling;
@@ -53,11 +56,11 @@ final class LlamaSampler implements TokenSampler {
                         : new TokenGrammar(calls, vocabulary, candidates, sampling);
         bias = sampling.logitBias().isEmpty() ? null : openBias(sampling.logitBias());
         sampling.logitBias().forEach((token, added) -> banned.set(token, added <= LogitBias.BAN));
-        sampling.ends().tokens().forEach(endTokens::set);
+        sampling.stop().tokens().forEach(endTokens::set);
         chain = new SamplerChain(calls, candidates, tokenText, sampling);
     }
 
-    private static void requireUsable(Sampling sampling, int vocabulary) {
+    private static void validate(Sampling sampling, int vocabulary) {
         require(
                 sampling.temperature() >= 0 && Float.isFinite(sampling.temperature()),
                 "the temperature must be 0 or more");
@@ -81,29 +84,29 @@ final class LlamaSampler implements TokenSampler {
         }
     }
 
-    private static void require(boolean holds, String otherwise) {
-        if (!holds) {
-            throw new IllegalArgumentException(otherwise);
+    private static void require(boolean condition, String message) {
+        if (!condition) {
+            throw new IllegalArgumentException(message);
         }
     }
 
-    private MemorySegment openBias(Map<Integer, Float> added) {
-        int count = added.size();
+    private MemorySegment openBias(Map<Integer, Float> biases) {
+        int count = biases.size();
         try (Arena arena = Arena.ofConfined()) {
             MemorySegment entries = arena.allocate(JAVA_INT, 2L * count);
-            int at = 0;
-            for (Map.Entry<Integer, Float> entry : added.entrySet()) {
-                entries.setAtIndex(JAVA_INT, at++, entry.getKey());
-                entries.setAtIndex(JAVA_FLOAT, at++, entry.getValue());
+            int index = 0;
+            for (Map.Entry<Integer, Float> entry : biases.entrySet()) {
+                entries.setAtIndex(JAVA_INT, index++, entry.getKey());
+                entries.setAtIndex(JAVA_FLOAT, index++, entry.getValue());
             }
-            return calls.logitBias(candidates.vocabulary(), count, entries);
+            return calls.logitBias(candidates.vocabularySize(), count, entries);
         }
     }
 
     /**
      * {@inheritDoc}
      *
-     * @throws IllegalStateException if the logits are not numbers, or the sampler is closed
+     * @throws IllegalStateException if the logits are NaN or infinite, or the sampler is closed
      */
     @Override
     public int sample(MemorySegment logits, int position, int[] history) {
@@ -111,60 +114,61 @@ final class LlamaSampler implements TokenSampler {
             throw new IllegalStateException("the sampler is closed");
         }
         require(position >= 0 && position <= history.length, "history is shorter than position");
-        int likeliest = likeliest(logits, position);
-        boolean changed = bias != null || !chain.isEmpty() || sampling.goesOn(position);
-        boolean plain = chain.isGreedy() && !changed;
-        double unit = PositionRandom.unit(sampling.seed(), position);
-        int free = plain ? likeliest : choose(logits, position, history, unit, null);
+        int argmax = argmax(logits, position);
+        boolean modifiesLogits =
+                bias != null || !chain.isEmpty() || sampling.isBelowMinTokens(position);
+        boolean pureGreedy = chain.isGreedy() && !modifiesLogits;
+        double uniform = PositionRandom.uniform(sampling.seed(), position);
+        int unconstrained = pureGreedy ? argmax : select(logits, position, history, uniform, null);
         if (grammar == null) {
-            return free;
+            return unconstrained;
         }
-        grammar.follow(position, history);
-        return grammar.allows(free)
-                ? free
-                : choose(
+        grammar.advanceTo(position, history);
+        return grammar.allows(unconstrained)
+                ? unconstrained
+                : select(
                         logits,
                         position,
                         history,
-                        PositionRandom.unit(~sampling.seed(), position),
+                        PositionRandom.uniform(~sampling.seed(), position),
                         grammar);
     }
 
-    private int choose(
+    private int select(
             MemorySegment logits,
             int position,
             int[] history,
-            double unit,
-            @Nullable TokenGrammar allowed) {
+            double uniform,
+            @Nullable TokenGrammar constraint) {
         candidates.fill(logits);
         if (bias != null) {
             calls.apply(bias, candidates.array());
         }
-        if (allowed != null) {
-            allowed.apply(position);
+        if (constraint != null) {
+            constraint.apply(position);
         }
-        if (sampling.goesOn(position)) {
+        if (sampling.isBelowMinTokens(position)) {
             candidates.ban(endTokens);
         }
         candidates.ban(banned);
         chain.apply(position, history);
-        return chain.isGreedy() ? candidates.likeliest() : candidates.draw(unit);
+        return chain.isGreedy() ? candidates.argmax() : candidates.sample(uniform);
     }
 
-    /** The likeliest token, after a look at every logit: samplers would not survive a NaN. */
-    private int likeliest(MemorySegment logits, int position) {
+    /** Finds the argmax and validates every logit, because samplers cannot handle NaN. */
+    private int argmax(MemorySegment logits, int position) {
         int best = -1;
         float bestLogit = Float.NEGATIVE_INFINITY;
-        boolean usable = true;
-        for (int id = 0; id < candidates.vocabulary(); id++) {
+        boolean valid = true;
+        for (int id = 0; id < candidates.vocabularySize(); id++) {
             float logit = logits.getAtIndex(JAVA_FLOAT, id);
-            usable &= logit < Float.POSITIVE_INFINITY;
+            valid &= logit < Float.POSITIVE_INFINITY;
             if (logit > bestLogit) {
                 bestLogit = logit;
                 best = id;
             }
         }
-        if (!usable || best < 0) {
+        if (!valid || best < 0) {
             throw new IllegalStateException(
                     "the model's output for position "
                             + position

@@ -20,20 +20,20 @@ import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A shard with its KV cache, computed by llama.cpp. The thread that opens it owns it: any other
- * gets {@link WrongThreadException}.
+ * A shard and its KV cache, computed by llama.cpp. Owned by the thread that opens it; other threads
+ * get {@link WrongThreadException}.
  *
- * <p>A batch always goes through in one pass ({@code n_ubatch = maxRows}), so that a chain of
- * stages and the whole model do the same arithmetic in the same order.
+ * <p>A batch is always computed in one pass ({@code n_ubatch = maxRows}), so that a chain of stages
+ * performs the same arithmetic in the same order as the unsplit model.
  */
 public final class LlamaStage implements Stage {
-    /** llama.cpp moves a bounded number of cells each time it compacts. */
+    /** llama.cpp moves a bounded number of cells per defragmentation. */
     private static final int MAX_COMPACTIONS = 4;
 
-    /** Of a shard's metadata: what the output of a block is called where it is not as usual. */
+    /** Shard metadata key that names a layer's output tensor, if it differs from the default. */
     private static final String EXIT_KEY = "sahkar.exit";
 
-    private static final String USUAL_EXIT = "l_out";
+    private static final String DEFAULT_EXIT_TENSOR = "l_out";
 
     private final Thread owner = Thread.currentThread();
     private final Arena arena = Arena.ofConfined();
@@ -41,17 +41,17 @@ public final class LlamaStage implements Stage {
     private final LlamaLibrary library;
     private final MemorySegment context;
     private final StageShape shape;
-    private final String format;
+    private final String kvFormat;
     private final Batch batch;
-    private final RowValidator check;
-    private final DeferredInput late;
-    private final HiddenStateInjector entry;
+    private final RowValidator rowValidator;
+    private final DeferredInput deferredInput;
+    private final HiddenStateInjector injector;
     private final HiddenStateTap tap;
     private final SlidingWindow window;
-    private final KvSerializer saved;
+    private final KvSerializer serializer;
     private final @Nullable Candidates candidates;
 
-    /** Only of a hybrid model. */
+    /** Null unless the model is hybrid. */
     private final @Nullable RecurrentCheckpoints checkpoints;
 
     /** How many positions each sequence holds. */
@@ -64,28 +64,31 @@ public final class LlamaStage implements Stage {
         boolean tail = span.isTail(blockCount);
         int vocabulary = span.isHead() || tail ? model.vocabulary().size() : 0;
         long hiddenBytes = (long) options.maxRows() * model.width() * Float.BYTES;
-        late = new DeferredInput(library.contexts(), model, span.isHead(), arena);
-        entry = HiddenStateInjector.of(model, span.isHead(), late);
-        late.overwrites(entry.overwrites());
+        deferredInput = new DeferredInput(library.contexts(), model, span.isHead(), arena);
+        injector = HiddenStateInjector.of(model, span.isHead(), deferredInput);
+        deferredInput.setInjected(injector.isActive());
         tap =
                 tail
-                        ? HiddenStateTap.ofNorm(library.contexts(), late, entry, hiddenBytes, arena)
+                        ? HiddenStateTap.ofNorm(
+                                library.contexts(), deferredInput, injector, hiddenBytes, arena)
                         : HiddenStateTap.ofBlock(
                                 library.contexts(),
-                                model.metadata(EXIT_KEY).orElse(USUAL_EXIT)
+                                model.metadata(EXIT_KEY).orElse(DEFAULT_EXIT_TENSOR)
                                         + "-"
                                         + (span.length() - 1),
-                                late,
-                                entry,
+                                deferredInput,
+                                injector,
                                 hiddenBytes,
                                 arena);
         context = openContext(model, options, !tail).reinterpret(arena, null);
         checkpoints =
-                model.hybrid()
+                model.isHybrid()
                         ? new RecurrentCheckpoints(library.abi(), context, options.maxSequences())
                         : null;
-        window = new SlidingWindow(library.abi(), context, model.window(), options.maxSequences());
-        saved = new KvSerializer(library, context, window);
+        window =
+                new SlidingWindow(
+                        library.abi(), context, model.slidingWindow(), options.maxSequences());
+        serializer = new KvSerializer(library, context, window);
         shape =
                 new StageShape(
                         span,
@@ -95,14 +98,14 @@ public final class LlamaStage implements Stage {
                         library.contexts().cells(context),
                         options.maxSequences(),
                         options.maxRows());
-        format =
+        kvFormat =
                 "llama.cpp %s %s%s"
                         .formatted(
                                 library.release(),
                                 options.kvType(),
                                 library.abi().flashAttention(options) ? " flash" : "");
-        batch = new Batch(shape, span.isHead() || entry.overwrites(), arena);
-        check = new RowValidator(shape, model.mostPositions());
+        batch = new Batch(shape, span.isHead() || injector.isActive(), arena);
+        rowValidator = new RowValidator(shape, model.maxPositions());
         candidates = tail ? new Candidates(vocabulary, arena) : null;
         lengths = new int[options.maxSequences()];
     }
@@ -114,8 +117,8 @@ public final class LlamaStage implements Stage {
                     "%s holds %d blocks, not the blocks %s of %d"
                             .formatted(model.file(), model.blocks(), span, blockCount));
         }
-        int twins = model.window() == SlidingWindow.NONE ? 0 : options.maxSequences();
-        int sequences = sequences(model, options) + twins;
+        int shadows = model.slidingWindow() == SlidingWindow.NONE ? 0 : options.maxSequences();
+        int sequences = contextSequences(model, options) + shadows;
         if (sequences > model.library().maxSequences()) {
             throw new StageException(
                     "llama.cpp %s tells at most %d sequences apart, not %d"
@@ -127,10 +130,12 @@ public final class LlamaStage implements Stage {
         return new LlamaStage(model, span, blockCount, options);
     }
 
-    private static int sequences(LlamaModel model, StageOptions options) {
-        int served = options.maxSequences();
-        int scratch = model.window() == SlidingWindow.NONE ? 0 : 1;
-        return model.hybrid() ? RecurrentCheckpoints.sequences(served) : served + scratch;
+    private static int contextSequences(LlamaModel model, StageOptions options) {
+        int userSequences = options.maxSequences();
+        int scratch = model.slidingWindow() == SlidingWindow.NONE ? 0 : 1;
+        return model.isHybrid()
+                ? RecurrentCheckpoints.totalSequences(userSequences)
+                : userSequences + scratch;
     }
 
     private MemorySegment openContext(LlamaModel model, StageOptions options, boolean hiddenStates)
@@ -139,9 +144,10 @@ public final class LlamaStage implements Stage {
             return model.openContext(
                     new ContextConfig(
                             options,
-                            sequences(model, options),
-                            // A hybrid one would compute each sequence apart.
-                            hiddenStates && !model.hybrid(),
+                            contextSequences(model, options),
+                            // In embeddings mode, a hybrid model would compute each sequence
+                            // separately.
+                            hiddenStates && !model.isHybrid(),
                             tap.callback(arena),
                             model.usesGpu()));
         } catch (StageException e) {
@@ -158,27 +164,27 @@ public final class LlamaStage implements Stage {
     /**
      * {@inheritDoc}
      *
-     * <p>Here a batch that fails leaves its sequences as they were.
+     * <p>In this implementation, a failed batch leaves its sequences unchanged.
      */
     @Override
     public void compute(BatchInput rows) throws StageException {
         requireOwner();
-        check.check(rows, lengths);
+        rowValidator.validate(rows, lengths);
         if (checkpoints != null) {
-            checkpoints.stay(rows, lengths);
+            checkpoints.save(rows, lengths);
         }
-        MemorySegment filled = batch.of(rows);
-        long hiddenBytes = (long) tapped(rows) * shape.width() * Float.BYTES;
-        entry.expect(rows, shape.width());
-        int code = decode(filled, hiddenBytes);
+        MemorySegment nativeBatch = batch.fill(rows);
+        long hiddenBytes = (long) rowsToCapture(rows) * shape.width() * Float.BYTES;
+        injector.expect(rows, shape.width());
+        int code = decode(nativeBatch, hiddenBytes);
         for (int i = 0; i < MAX_COMPACTIONS && mayFitAfterCompaction(code, rows.count()); i++) {
             if (!library.abi().compact(context)) {
                 break;
             }
-            code = decode(filled, hiddenBytes);
+            code = decode(nativeBatch, hiddenBytes);
         }
-        if (code != 0 || (hiddenBytes > 0 && !tap.taken()) || !entry.filled()) {
-            forget(rows);
+        if (code != 0 || (hiddenBytes > 0 && !tap.captured()) || !injector.wasInjected()) {
+            rollBackBatch(rows);
             throw failure(code, rows.count());
         }
         for (int row = 0; row < rows.count(); row++) {
@@ -187,7 +193,7 @@ public final class LlamaStage implements Stage {
     }
 
     private void grow(int sequence, int positions) {
-        window.grown(sequence, lengths[sequence], lengths[sequence] + positions);
+        window.onGrown(sequence, lengths[sequence], lengths[sequence] + positions);
         lengths[sequence] += positions;
     }
 
@@ -196,33 +202,33 @@ public final class LlamaStage implements Stage {
         return checkpoints != null;
     }
 
-    /** {@inheritDoc} A running state could not be taken back if nothing came. */
+    /** {@inheritDoc} A recurrent state could not be rolled back if the input never arrived. */
     @Override
-    public boolean anticipates() {
-        return late.possible() && checkpoints == null;
+    public boolean supportsEarlyStart() {
+        return deferredInput.isSupported() && checkpoints == null;
     }
 
     @Override
-    public boolean anticipate(int sequence, Predicate<BatchInput> source, LongConsumer made)
+    public boolean computeEarly(int sequence, Predicate<BatchInput> source, LongConsumer onOutput)
             throws StageException {
         requireOwner();
         requireSequence(sequence);
-        BatchInput row = late.expect(sequence, lengths[sequence], shape.tail());
-        MemorySegment filled = batch.of(row);
+        BatchInput row = deferredInput.expect(sequence, lengths[sequence], shape.isTail());
+        MemorySegment nativeBatch = batch.fill(row);
         tap.arm(
-                shape.tail() ? 0 : row.hidden.byteSize(),
-                () -> made.accept(Time.system().nanoTime() - late.cameNanos()));
+                shape.isTail() ? 0 : row.hidden.byteSize(),
+                () -> onOutput.accept(Time.system().nanoTime() - deferredInput.arrivalNanos()));
         int code;
         try {
-            late.await(() -> source.test(row), () -> admit(row));
-            code = library.abi().decodeLate(library.contexts(), context, filled);
+            deferredInput.await(() -> source.test(row), () -> onRowArrived(row));
+            code = library.abi().decodeDeferred(library.contexts(), context, nativeBatch);
         } finally {
-            late.settle();
+            deferredInput.finish();
         }
-        if (!late.came() || code != 0 || !(shape.tail() || tap.taken())) {
+        if (!deferredInput.hasArrived() || code != 0 || !(shape.isTail() || tap.captured())) {
             library.abi().truncate(context, sequence, lengths[sequence]);
-            late.rethrow();
-            if (late.came()) {
+            deferredInput.rethrow();
+            if (deferredInput.hasArrived()) {
                 throw failure(code, 1);
             }
             return false;
@@ -231,52 +237,54 @@ public final class LlamaStage implements Stage {
         if (tap.failure() != null) {
             throw new IllegalStateException("what a batch made went nowhere", tap.failure());
         }
-        if (shape.tail()) {
-            made.accept(Time.system().nanoTime() - late.cameNanos());
+        if (shape.isTail()) {
+            onOutput.accept(Time.system().nanoTime() - deferredInput.arrivalNanos());
         }
         return true;
     }
 
-    private void admit(BatchInput row) throws StageException {
-        check.check(row, lengths);
-        library.abi().beforeComputing();
+    private void onRowArrived(BatchInput row) throws StageException {
+        rowValidator.validate(row, lengths);
+        library.abi().onDeferredInput();
     }
 
-    /** How many rows' hidden states are to come out. */
-    private int tapped(BatchInput rows) {
-        if (!shape.tail()) {
+    /** The number of rows whose hidden states must be captured. */
+    private int rowsToCapture(BatchInput rows) {
+        if (!shape.isTail()) {
             return rows.count();
         }
-        return rows.wantsNormed() ? batch.logitsBefore(rows.count()) : 0;
+        return rows.embeddingsRequested() ? batch.logitsBefore(rows.count()) : 0;
     }
 
-    private int decode(MemorySegment filled, long hiddenBytes) {
-        tap.arm(hiddenBytes, HiddenStateTap.NOTHING);
-        return library.abi().decode(library.contexts(), context, filled);
+    private int decode(MemorySegment nativeBatch, long hiddenBytes) {
+        tap.arm(hiddenBytes, HiddenStateTap.NO_CALLBACK);
+        return library.abi().decode(library.contexts(), context, nativeBatch);
     }
 
-    /** Sequences may share cells, so this many free ones are the least there can be. */
+    /**
+     * Sequences may share cells, so the sum of their lengths is an upper bound on the cells used.
+     */
     private boolean mayFitAfterCompaction(int code, int rows) {
-        return library.abi().meansNoRoom(code)
+        return library.abi().isKvCacheFull(code)
                 && IntStream.of(lengths).sum() + rows <= shape.kvCells();
     }
 
-    /** Brings the sequences of a failed batch back to what they were. */
-    private void forget(BatchInput rows) {
+    /** Restores the sequences of a failed batch to their previous lengths. */
+    private void rollBackBatch(BatchInput rows) {
         for (int row = 0; row < rows.count(); row++) {
-            cut(rows.sequence[row], lengths[rows.sequence[row]]);
+            truncateTo(rows.sequence[row], lengths[rows.sequence[row]]);
         }
     }
 
     private StageException failure(int code, int rows) {
-        if (library.abi().meansNoRoom(code)) {
+        if (library.abi().isKvCacheFull(code)) {
             return new StageException(
                     "the KV cache of %d positions has no room for %d more; release sequences"
                             .formatted(shape.kvCells(), rows));
         }
         if (code != 0) {
             if (model.usesGpu()) {
-                library.cardFailed();
+                library.markGpuFailed();
                 throw new StageLostException(
                         "the graphics card did not compute a batch of %d rows (code %d)"
                                 .formatted(rows, code));
@@ -286,14 +294,14 @@ public final class LlamaStage implements Stage {
                             .formatted(rows, code));
         }
         Throwable cause = tap.failure();
-        if (!entry.filled()) {
+        if (!injector.wasInjected()) {
             return new StageException(
                     "llama.cpp %s computes %s in another way than its shards were made for; use"
                                     .formatted(library.release(), model.file())
                             + " the llama.cpp that comes with Sahkar");
         }
         String message =
-                shape.tail()
+                shape.isTail()
                         ? "llama.cpp did not hand out what the output norm of "
                                 + model.file()
                                 + " made; it gives no embeddings"
@@ -308,19 +316,19 @@ public final class LlamaStage implements Stage {
     @Override
     public MemorySegment hiddenStates() {
         requireOwner();
-        if (shape.tail()) {
+        if (shape.isTail()) {
             throw new IllegalStateException("the tail hands out logits, not hidden states");
         }
-        if (!tap.taken()) {
+        if (!tap.captured()) {
             throw new IllegalStateException("no batch has been computed");
         }
         return tap.hidden();
     }
 
     @Override
-    public MemorySegment normed(int row) {
+    public MemorySegment embedding(int row) {
         requireOwner();
-        if (!shape.tail() || !batch.hasLogits(row) || !tap.taken()) {
+        if (!shape.isTail() || !batch.hasLogits(row) || !tap.captured()) {
             throw new IllegalStateException("nobody wanted the embedding of row " + row);
         }
         long bytes = (long) shape.width() * Float.BYTES;
@@ -330,14 +338,14 @@ public final class LlamaStage implements Stage {
     @Override
     public MemorySegment logits(int row) {
         requireOwner();
-        if (!shape.tail() || !batch.hasLogits(row)) {
+        if (!shape.isTail() || !batch.hasLogits(row)) {
             throw new IllegalArgumentException("row " + row + " of the last batch has no logits");
         }
         MemorySegment logits = library.contexts().logits(context, row);
         if (logits.address() == 0) {
             throw new IllegalStateException("llama.cpp has no logits for row " + row);
         }
-        long bytes = (long) shape.vocabulary() * Float.BYTES;
+        long bytes = (long) shape.vocabularySize() * Float.BYTES;
         return logits.reinterpret(bytes, arena, null).asReadOnly();
     }
 
@@ -349,17 +357,17 @@ public final class LlamaStage implements Stage {
             throw new IllegalArgumentException("position " + position);
         }
         if (position < lengths[sequence]) {
-            cut(sequence, position);
+            truncateTo(sequence, position);
         }
         return lengths[sequence];
     }
 
-    private void cut(int sequence, int position) {
+    private void truncateTo(int sequence, int position) {
         lengths[sequence] = position;
         if (checkpoints == null) {
             window.truncate(sequence, position);
         } else {
-            lengths[sequence] = checkpoints.back(sequence, position);
+            lengths[sequence] = checkpoints.rollBack(sequence, position);
         }
     }
 
@@ -383,77 +391,77 @@ public final class LlamaStage implements Stage {
         return true;
     }
 
-    /** {@inheritDoc} Outside the cache a hybrid model's sequence could not go back any more. */
+    /** {@inheritDoc} Not supported for hybrid models, whose checkpoints would be lost. */
     @Override
-    public @Nullable OffloadedKv park(int sequence, long mostBytes) {
+    public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
         requireOwner();
         requireSequence(sequence);
         if (lengths[sequence] == 0 || checkpoints != null) {
             return null;
         }
-        long bytes = saved.bytes(sequence, lengths[sequence]);
-        if (bytes <= 0 || bytes > mostBytes) {
+        long bytes = serializer.bytes(sequence, lengths[sequence]);
+        if (bytes <= 0 || bytes > maxBytes) {
             return null;
         }
-        LlamaOffloadedKv parked = new LlamaOffloadedKv(this, lengths[sequence], bytes);
-        if (!saved.save(sequence, lengths[sequence], parked.state())) {
-            parked.close();
+        LlamaOffloadedKv offloaded = new LlamaOffloadedKv(this, lengths[sequence], bytes);
+        if (!serializer.save(sequence, lengths[sequence], offloaded.state())) {
+            offloaded.close();
             return null;
         }
         truncate(sequence, 0);
-        return parked;
+        return offloaded;
     }
 
     @Override
-    public boolean unpark(OffloadedKv kept, int sequence) {
+    public boolean restore(OffloadedKv kv, int sequence) {
         requireOwner();
         requireSequence(sequence);
-        if (!(kept instanceof LlamaOffloadedKv parked) || parked.stage() != this) {
+        if (!(kv instanceof LlamaOffloadedKv offloaded) || offloaded.stage() != this) {
             throw new IllegalArgumentException("the KV is not from this stage");
         }
         if (lengths[sequence] != 0) {
             throw new IllegalArgumentException("sequence %d is not empty".formatted(sequence));
         }
-        if (!restored(parked, sequence)
-                && !(library.abi().compact(context) && restored(parked, sequence))) {
+        if (!tryRestore(offloaded, sequence)
+                && !(library.abi().compact(context) && tryRestore(offloaded, sequence))) {
             return false;
         }
-        lengths[sequence] = parked.positions();
+        lengths[sequence] = offloaded.positions();
         return true;
     }
 
     @Override
     public String kvFormat() {
-        return format;
+        return kvFormat;
     }
 
     @Override
-    public @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces) {
+    public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> pieces) {
         requireOwner();
         long bytes = pieces.stream().mapToLong(ByteBuffer::remaining).sum();
         if (checkpoints != null || positions < 1 || positions > shape.kvCells() || bytes == 0) {
             return null;
         }
         LlamaOffloadedKv adopted = new LlamaOffloadedKv(this, positions, bytes);
-        long at = 0;
+        long offset = 0;
         for (ByteBuffer piece : pieces) {
             MemorySegment from = MemorySegment.ofBuffer(piece);
-            MemorySegment.copy(from, 0, adopted.state(), at, from.byteSize());
-            at += from.byteSize();
+            MemorySegment.copy(from, 0, adopted.state(), offset, from.byteSize());
+            offset += from.byteSize();
         }
-        if (saved.isSaved(adopted.state(), positions)) {
+        if (serializer.isValid(adopted.state(), positions)) {
             return adopted;
         }
         adopted.close();
         return null;
     }
 
-    private boolean restored(LlamaOffloadedKv parked, int sequence) {
-        return saved.restore(parked.state(), parked.positions(), sequence);
+    private boolean tryRestore(LlamaOffloadedKv offloaded, int sequence) {
+        return serializer.restore(offloaded.state(), offloaded.positions(), sequence);
     }
 
     @Override
-    public TokenSampler sampler(Sampling sampling) {
+    public TokenSampler newSampler(Sampling sampling) {
         requireOwner();
         if (candidates == null) {
             throw new IllegalStateException("only the tail samples");
@@ -462,12 +470,12 @@ public final class LlamaStage implements Stage {
                 library.samplers(),
                 candidates,
                 model.vocabulary().handle(),
-                model.vocabulary()::written,
+                model.vocabulary()::pieceWithSpecial,
                 sampling);
     }
 
     private void requireSequence(int sequence) {
-        if (late.underWay()) {
+        if (deferredInput.isInProgress()) {
             throw new IllegalStateException("a batch is under way: sequences stay as they are");
         }
         if (sequence < 0 || sequence >= lengths.length) {
@@ -494,6 +502,6 @@ public final class LlamaStage implements Stage {
         requireOwner();
         library.contexts().free(context);
         arena.close();
-        model.contextClosed();
+        model.onContextClosed();
     }
 }

@@ -6,10 +6,11 @@ import java.lang.foreign.MemorySegment;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** The version that a library of llama.cpp says it has. */
+/** The version that a llama.cpp library reports. */
 record LlamaVersion(int major, int minor, int patch) implements Comparable<LlamaVersion> {
-    /** As in {@code 0.9.0-dev}, which is what the builds of v0.9.0 call themselves. */
-    private static final Pattern TEXT = Pattern.compile("v?(\\d{1,6})\\.(\\d{1,6})\\.(\\d{1,6}).*");
+    /** Allows a suffix: builds of v0.9.0 report {@code 0.9.0-dev}. */
+    private static final Pattern PATTERN =
+            Pattern.compile("v?(\\d{1,6})\\.(\\d{1,6})\\.(\\d{1,6}).*");
 
     static LlamaVersion of(Symbols symbols) {
         try {
@@ -19,28 +20,28 @@ record LlamaVersion(int major, int minor, int patch) implements Comparable<Llama
                             ? ""
                             : name.reinterpret(Long.MAX_VALUE).getString(0));
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     static LlamaVersion parse(String text) {
-        Matcher numbers = TEXT.matcher(text);
-        if (!numbers.matches()) {
+        Matcher matcher = PATTERN.matcher(text);
+        if (!matcher.matches()) {
             throw new UnsupportedLibraryException(
                     "llama.cpp calls its version \"%s\", which is none that Sahkar knows"
                             .formatted(text));
         }
         return new LlamaVersion(
-                Integer.parseInt(numbers.group(1)),
-                Integer.parseInt(numbers.group(2)),
-                Integer.parseInt(numbers.group(3)));
+                Integer.parseInt(matcher.group(1)),
+                Integer.parseInt(matcher.group(2)),
+                Integer.parseInt(matcher.group(3)));
     }
 
     @Override
     public int compareTo(LlamaVersion other) {
-        int majors = Integer.compare(major, other.major);
-        int minors = majors == 0 ? Integer.compare(minor, other.minor) : majors;
-        return minors == 0 ? Integer.compare(patch, other.patch) : minors;
+        int byMajor = Integer.compare(major, other.major);
+        int byMinor = byMajor == 0 ? Integer.compare(minor, other.minor) : byMajor;
+        return byMinor == 0 ? Integer.compare(patch, other.patch) : byMinor;
     }
 
     @Override

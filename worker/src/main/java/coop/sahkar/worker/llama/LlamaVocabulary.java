@@ -18,16 +18,16 @@ import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
-/** The tokens of a loaded model, through llama.cpp's own tokenizer. Closed with its model. */
+/** A loaded model's vocabulary, backed by llama.cpp's tokenizer. Closed with its model. */
 public final class LlamaVocabulary implements Vocabulary {
     private static final int PIECE_BYTES = 64;
     private static final int MIN_TOKENS = 64;
 
-    /** Stretches that any thread's stack is large enough for: a fifth of what 1 MiB bears. */
-    private static final int SAFE_STRETCH_CHARS = 256;
+    /** The longest word that is safe on any thread's stack: a fifth of what 1 MiB allows. */
+    private static final int SAFE_WORD_CHARS = 256;
 
-    /** Stretches that the tokenizer's own stack is large enough for, at about 1 KiB a character. */
-    private static final int MAX_STRETCH_CHARS = 16 * 1024;
+    /** The longest word that fits the tokenizer thread's stack, at about 1 KiB per character. */
+    private static final int MAX_WORD_CHARS = 16 * 1024;
 
     private static final long TOKENIZER_STACK_BYTES = 64L << 20;
 
@@ -55,7 +55,7 @@ public final class LlamaVocabulary implements Vocabulary {
         return calls.hasVocabulary(handle);
     }
 
-    /** llama.cpp's handle; good as long as the model is open. */
+    /** llama.cpp's handle; valid while the model is open. */
     MemorySegment handle() {
         return handle;
     }
@@ -68,17 +68,17 @@ public final class LlamaVocabulary implements Vocabulary {
     /**
      * {@inheritDoc}
      *
-     * <p>A word of more than 16,384 letters is cut, see {@link LongWords}.
+     * <p>Words longer than 16,384 characters are split; see {@link LongWords}.
      */
     @Override
     public int[] tokenize(String text, boolean addSpecial, boolean parseSpecial) {
-        if (!calls.cutsWordsByPattern(handle) || LongWords.longest(text) <= SAFE_STRETCH_CHARS) {
+        if (!calls.usesRegexPreTokenizer(handle) || LongWords.maxLength(text) <= SAFE_WORD_CHARS) {
             return tokenizePart(text, addSpecial, parseSpecial);
         }
         return onLargeStack(() -> {
             IntStream.Builder tokens = IntStream.builder();
             boolean special = addSpecial;
-            for (String part : LongWords.cut(text, MAX_STRETCH_CHARS)) {
+            for (String part : LongWords.split(text, MAX_WORD_CHARS)) {
                 IntStream.of(tokenizePart(part, special, parseSpecial)).forEach(tokens);
                 special = false;
             }
@@ -97,7 +97,7 @@ public final class LlamaVocabulary implements Vocabulary {
                 } catch (InterruptedException e) {
                     interrupted = true;
                 } catch (ExecutionException e) {
-                    throw Symbols.broken(e.getCause());
+                    throw Symbols.unchecked(e.getCause());
                 }
             }
         } finally {
@@ -108,8 +108,7 @@ public final class LlamaVocabulary implements Vocabulary {
     }
 
     private int[] tokenizePart(String text, boolean addSpecial, boolean parseSpecial) {
-        // Java's encoder writes valid UTF-8 always; on anything else llama.cpp would end the
-        // process.
+        // Java's encoder always writes valid UTF-8; llama.cpp would abort on anything else.
         byte[] bytes = text.getBytes(UTF_8);
         try (Arena arena = Arena.ofConfined()) {
             MemorySegment utf8 = arena.allocateFrom(JAVA_BYTE, bytes);
@@ -131,16 +130,16 @@ public final class LlamaVocabulary implements Vocabulary {
     @Override
     public byte[] piece(int token) {
         Objects.checkIndex(token, size);
-        byte[] known = pieces.get(token);
-        if (known == null) {
-            known = readPiece(token, false);
-            pieces.set(token, known);
+        byte[] cached = pieces.get(token);
+        if (cached == null) {
+            cached = readPiece(token, false);
+            pieces.set(token, cached);
         }
-        return known.clone();
+        return cached.clone();
     }
 
     @Override
-    public byte[] written(int token) {
+    public byte[] pieceWithSpecial(int token) {
         byte[] text = piece(token);
         return text.length == 0 ? readPiece(token, true) : text;
     }
@@ -179,7 +178,7 @@ public final class LlamaVocabulary implements Vocabulary {
     }
 
     @Override
-    public boolean endsGeneration(int token) {
+    public boolean isEndOfGeneration(int token) {
         Objects.checkIndex(token, size);
         return calls.endsGeneration(handle, token);
     }

@@ -86,7 +86,7 @@ final class LoadFailure {
             int _ = (int) close.invokeExact(handle);
             return Optional.empty();
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 

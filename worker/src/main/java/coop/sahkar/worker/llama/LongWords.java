@@ -4,12 +4,13 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * How far a text goes on without a place where every pre-tokenizer ends a word.
+ * Finds and splits overlong words. A word here is a run of text without a boundary at which every
+ * pre-tokenizer splits.
  *
- * <p>llama.cpp cuts text into words by {@code std::regex} for many vocabularies, and that recurses
- * once per character of a word: a word of a few thousand letters overflows a thread's stack and
- * takes the process with it. All the patterns end a word where white space or digits begin or end,
- * and where letters end, except before an apostrophe or a mark.
+ * <p>For many vocabularies llama.cpp splits text with {@code std::regex}, which recurses once per
+ * character of a word: a word of a few thousand letters overflows the thread's stack and crashes
+ * the process. All the patterns split where whitespace or digits begin or end, and where letters
+ * end, except before an apostrophe or a combining mark.
  */
 final class LongWords {
     private LongWords() {}
@@ -21,25 +22,25 @@ final class LongWords {
         OTHER
     }
 
-    /** Characters of the longest stretch. */
-    static int longest(String text) {
+    /** The length of the longest word. */
+    static int maxLength(String text) {
         int longest = 0;
         int start = 0;
-        for (int end = next(text, start); start < text.length(); end = next(text, start)) {
+        for (int end = wordEnd(text, start); start < text.length(); end = wordEnd(text, start)) {
             longest = Math.max(longest, end - start);
             start = end;
         }
         return longest;
     }
 
-    /** Cuts the text in stretches longer than {@code most} characters, and nowhere else. */
-    static List<String> cut(String text, int most) {
+    /** Splits the text inside words longer than the given length, and nowhere else. */
+    static List<String> split(String text, int maxChars) {
         List<String> parts = new ArrayList<>();
         int partStart = 0;
         int start = 0;
-        for (int end = next(text, start); start < text.length(); end = next(text, start)) {
-            while (end - start > most) {
-                start += most;
+        for (int end = wordEnd(text, start); start < text.length(); end = wordEnd(text, start)) {
+            while (end - start > maxChars) {
+                start += maxChars;
                 if (Character.isLowSurrogate(text.charAt(start))) {
                     start--;
                 }
@@ -52,34 +53,34 @@ final class LongWords {
         return parts;
     }
 
-    /** Where the stretch that begins at {@code start} ends. */
-    private static int next(String text, int start) {
+    /** The end of the word that begins at {@code start}. */
+    private static int wordEnd(String text, int start) {
         if (start >= text.length()) {
             return text.length();
         }
-        CharClass before = kind(text.codePointAt(start));
-        int at = start + Character.charCount(text.codePointAt(start));
-        while (at < text.length()) {
-            int codePoint = text.codePointAt(at);
-            CharClass kind = kind(codePoint);
-            boolean ends =
-                    kind != before
-                            && (kind != CharClass.LETTER || before != CharClass.OTHER)
+        CharClass previous = classify(text.codePointAt(start));
+        int index = start + Character.charCount(text.codePointAt(start));
+        while (index < text.length()) {
+            int codePoint = text.codePointAt(index);
+            CharClass charClass = classify(codePoint);
+            boolean isBoundary =
+                    charClass != previous
+                            && (charClass != CharClass.LETTER || previous != CharClass.OTHER)
                             && !isApostrophe(codePoint);
-            if (ends) {
-                return at;
+            if (isBoundary) {
+                return index;
             }
-            before = kind;
-            at += Character.charCount(codePoint);
+            previous = charClass;
+            index += Character.charCount(codePoint);
         }
-        return at;
+        return index;
     }
 
     private static boolean isApostrophe(int codePoint) {
         return codePoint == '\'' || codePoint == '’';
     }
 
-    private static CharClass kind(int codePoint) {
+    private static CharClass classify(int codePoint) {
         if (Character.isWhitespace(codePoint) || Character.isSpaceChar(codePoint)) {
             return CharClass.SPACE;
         }

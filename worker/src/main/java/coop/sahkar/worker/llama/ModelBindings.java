@@ -8,11 +8,11 @@ import static java.lang.foreign.ValueLayout.JAVA_LONG;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 
-/** The C functions about a model and its vocabulary; all of them may be called by any thread. */
+/** Bindings for the C functions on a model and its vocabulary; callable from any thread. */
 final class ModelBindings {
     // enum llama_vocab_type
-    private static final int NO_VOCABULARY = 0;
-    private static final int BYTE_PAIRS = 2;
+    private static final int VOCAB_TYPE_NONE = 0;
+    private static final int VOCAB_TYPE_BPE = 2;
 
     private final MethodHandle free;
     private final MethodHandle width;
@@ -69,7 +69,7 @@ final class ModelBindings {
         try {
             free.invokeExact(model);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -85,16 +85,14 @@ final class ModelBindings {
         return intOf(trainedContext, model);
     }
 
-    /**
-     * Whether the shard has a tokenizer; llama.cpp ends the process if one that has none is used.
-     */
+    /** True if the shard has a tokenizer; llama.cpp aborts if a missing one is used. */
     boolean hasVocabulary(MemorySegment vocabulary) {
-        return intOf(vocabularyType, vocabulary) != NO_VOCABULARY;
+        return intOf(vocabularyType, vocabulary) != VOCAB_TYPE_NONE;
     }
 
-    /** Whether text is cut into words by patterns first. */
-    boolean cutsWordsByPattern(MemorySegment vocabulary) {
-        return intOf(vocabularyType, vocabulary) == BYTE_PAIRS;
+    /** True for BPE vocabularies, which first split text into words with regular expressions. */
+    boolean usesRegexPreTokenizer(MemorySegment vocabulary) {
+        return intOf(vocabularyType, vocabulary) == VOCAB_TYPE_BPE;
     }
 
     int tokenCount(MemorySegment vocabulary) {
@@ -105,7 +103,7 @@ final class ModelBindings {
         try {
             return (int) function.invokeExact(argument);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -113,16 +111,16 @@ final class ModelBindings {
         try {
             return (boolean) hasEncoder.invokeExact(model);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** Bytes the value has, without the closing 0; below 0 if there is no such key. */
+    /** Returns the value's length without the terminating NUL; negative if the key is missing. */
     int metadata(MemorySegment model, MemorySegment key, MemorySegment buffer) {
         try {
             return (int) metadata.invokeExact(model, key, buffer, buffer.byteSize());
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -130,7 +128,7 @@ final class ModelBindings {
         try {
             return (MemorySegment) vocabulary.invokeExact(model);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -138,7 +136,7 @@ final class ModelBindings {
         try {
             return (boolean) endsGeneration.invokeExact(vocabulary, token);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -147,38 +145,38 @@ final class ModelBindings {
         try {
             return (int) attributes.invokeExact(vocabulary, token);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
-    /** How many tokens were written, or minus how many there would be. */
+    /** Returns the number of tokens written, or the negated number needed if they do not fit. */
     int tokenize(
             MemorySegment vocabulary,
             MemorySegment utf8,
             MemorySegment tokens,
             boolean addSpecial,
             boolean parseSpecial) {
-        int room = (int) (tokens.byteSize() / Integer.BYTES);
+        int capacity = (int) (tokens.byteSize() / Integer.BYTES);
         int length = (int) utf8.byteSize();
         try {
             return (int)
                     tokenize.invokeExact(
-                            vocabulary, utf8, length, tokens, room, addSpecial, parseSpecial);
+                            vocabulary, utf8, length, tokens, capacity, addSpecial, parseSpecial);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     /**
-     * How many bytes were written, or minus how many there would be; none for control tokens unless
-     * they are wanted.
+     * Returns the number of bytes written, or the negated number needed if they do not fit. Control
+     * tokens yield no bytes unless {@code control} is set.
      */
     int piece(MemorySegment vocabulary, int token, MemorySegment buffer, boolean control) {
-        int room = (int) buffer.byteSize();
+        int capacity = (int) buffer.byteSize();
         try {
-            return (int) piece.invokeExact(vocabulary, token, buffer, room, 0, control);
+            return (int) piece.invokeExact(vocabulary, token, buffer, capacity, 0, control);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 }

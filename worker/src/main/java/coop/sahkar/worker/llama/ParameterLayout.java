@@ -14,11 +14,11 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * How the parameters of llama.cpp lie in memory, by release. Of those between two that were looked
- * at, the number of bytes that a library fills in tells which of the two layouts it has.
+ * The memory layout of llama.cpp's parameter structs for a range of releases. Where ranges overlap,
+ * the number of bytes that the library initializes identifies the layout.
  *
- * @param first the first release that may have it
- * @param end the first that cannot have it any more
+ * @param first the first release that may have this layout
+ * @param end the first release that cannot have it
  */
 record ParameterLayout(
         LlamaVersion first, LlamaVersion end, StructLayout model, StructLayout context) {
@@ -52,7 +52,7 @@ record ParameterLayout(
                     List.of(),
                     List.of());
 
-    /** Eight bytes more, 0 unless set; v0.7 and v0.9 have them. */
+    /** Has eight more bytes, zero by default; verified for v0.7 and v0.9. */
     static final ParameterLayout V0_7 =
             of(
                     new LlamaVersion(0, 6, 0),
@@ -61,7 +61,7 @@ record ParameterLayout(
                     List.of(),
                     List.of(JAVA_LONG.withName("new_in_v0_7")));
 
-    /** From here on a layout lasts as long as the first number does. */
+    /** From v1 on, the layout is stable within a major version. */
     static final ParameterLayout V1 =
             of(
                     new LlamaVersion(1, 0, 0),
@@ -74,11 +74,11 @@ record ParameterLayout(
                     List.of());
 
     /**
-     * Puts a layout together.
+     * Assembles a layout.
      *
-     * @param afterYarn what follows the parameters of YaRN
-     * @param afterTypes what follows the types of keys and values
-     * @param afterAbort what follows the callback that ends a computation
+     * @param afterYarn the fields after the YaRN parameters
+     * @param afterTypes the fields after {@code type_k} and {@code type_v}
+     * @param afterAbort the fields after the abort callback
      */
     private static ParameterLayout of(
             LlamaVersion first,
@@ -91,13 +91,20 @@ record ParameterLayout(
                         ADDRESS.withName("abort_callback"),
                         ADDRESS.withName("abort_callback_data"));
         MemoryLayout[] fields =
-                Stream.of(numbers(), afterYarn, evaluation(), afterTypes, abort, afterAbort, rest())
+                Stream.of(
+                                leadingFields(),
+                                afterYarn,
+                                evalAndKvTypeFields(),
+                                afterTypes,
+                                abort,
+                                afterAbort,
+                                trailingFields())
                         .flatMap(List::stream)
                         .toArray(MemoryLayout[]::new);
         return new ParameterLayout(first, end, MODEL, structLayout(fields));
     }
 
-    private static List<MemoryLayout> numbers() {
+    private static List<MemoryLayout> leadingFields() {
         return List.of(
                 JAVA_INT.withName("n_ctx"),
                 JAVA_INT.withName("n_batch"),
@@ -122,7 +129,7 @@ record ParameterLayout(
                 JAVA_INT.withName("yarn_orig_ctx"));
     }
 
-    private static List<MemoryLayout> evaluation() {
+    private static List<MemoryLayout> evalAndKvTypeFields() {
         return List.of(
                 ADDRESS.withName("cb_eval"),
                 ADDRESS.withName("cb_eval_user_data"),
@@ -130,7 +137,7 @@ record ParameterLayout(
                 JAVA_INT.withName("type_v"));
     }
 
-    private static List<MemoryLayout> rest() {
+    private static List<MemoryLayout> trailingFields() {
         return List.of(
                 JAVA_BOOLEAN.withName("embeddings"),
                 JAVA_BOOLEAN.withName("offload_kqv"),
@@ -144,10 +151,11 @@ record ParameterLayout(
                 ADDRESS.withName("ctx_other"));
     }
 
-    /** Those that a release may have: none, if it is not known. */
+    /** The layouts that a release may have; empty for an unknown release. */
     static List<ParameterLayout> of(LlamaVersion version) {
         return Stream.of(V0_5, V0_7, V1)
-                .filter(l -> version.compareTo(l.first) >= 0 && version.compareTo(l.end) < 0)
+                .filter(layout ->
+                        version.compareTo(layout.first) >= 0 && version.compareTo(layout.end) < 0)
                 .toList();
     }
 }

@@ -5,29 +5,29 @@ import java.lang.foreign.MemorySegment;
 import java.util.Objects;
 
 /**
- * llama.cpp's penalties sampler, told before each use which tokens are recent: it remembers on its
- * own, and a choice must not depend on what was asked earlier.
+ * Wraps llama.cpp's penalties sampler. That sampler keeps its own history, so it is reset and
+ * refilled before each use: a token must not depend on earlier calls.
  */
 final class PenaltySampler implements AutoCloseable {
     private static final int WHOLE_SESSION = -1;
-    private static final int FIRST_ROOM = 1024;
+    private static final int INITIAL_CAPACITY = 1024;
 
     private final SamplerBindings calls;
     private final int vocabulary;
     private final Sampling sampling;
-    private int room;
+    private int capacity;
     private MemorySegment sampler;
 
     PenaltySampler(SamplerBindings calls, int vocabulary, Sampling sampling) {
         this.calls = calls;
         this.vocabulary = vocabulary;
         this.sampling = sampling;
-        room = wholeSession() ? FIRST_ROOM : sampling.penaltyWindow();
+        capacity = wholeSession() ? INITIAL_CAPACITY : sampling.penaltyWindow();
         sampler = open();
     }
 
     /** Whether these parameters change any logit. */
-    static boolean areOn(Sampling sampling) {
+    static boolean isEnabled(Sampling sampling) {
         return sampling.penaltyWindow() != 0
                 && (sampling.repetitionPenalty() != 1
                         || sampling.frequencyPenalty() != 0
@@ -40,14 +40,14 @@ final class PenaltySampler implements AutoCloseable {
      * @throws IndexOutOfBoundsException if one of them is not in the vocabulary
      */
     void apply(MemorySegment candidates, int position, int[] history) {
-        if (wholeSession() && position > room) {
+        if (wholeSession() && position > capacity) {
             calls.free(sampler);
-            room = Integer.highestOneBit(position) << 1;
+            capacity = Integer.highestOneBit(position) << 1;
             sampler = open();
         }
         calls.reset(sampler);
-        for (int at = Math.max(0, position - room); at < position; at++) {
-            calls.accept(sampler, Objects.checkIndex(history[at], vocabulary));
+        for (int index = Math.max(0, position - capacity); index < position; index++) {
+            calls.accept(sampler, Objects.checkIndex(history[index], vocabulary));
         }
         calls.apply(sampler, candidates);
     }
@@ -59,7 +59,7 @@ final class PenaltySampler implements AutoCloseable {
     private MemorySegment open() {
         return calls.penalties(
                 vocabulary,
-                room,
+                capacity,
                 sampling.repetitionPenalty(),
                 sampling.frequencyPenalty(),
                 sampling.presencePenalty());

@@ -4,11 +4,11 @@ import coop.sahkar.worker.engine.BatchInput;
 import java.lang.foreign.MemorySegment;
 
 /**
- * Lets the sequences of a hybrid model go back a little. llama.cpp cannot take their running state
- * back to an earlier position, but it copies a state that two sequences share before it changes it.
- * So each sequence has two more: one stays where its last single row began, for a repair, and one
- * where its last chunk of several did. That is near the end of a prompt, where a chat goes on whose
- * template leaves out what was thought.
+ * Provides limited rollback for the sequences of a hybrid model. llama.cpp cannot truncate a
+ * recurrent state, but it copies a state shared by two sequences on write. So each sequence gets
+ * two checkpoint sequences: one at the start of its last single-row batch, for route repair, and
+ * one at the start of its last multi-row chunk. The latter is near the end of the prompt, where the
+ * next chat turn resumes if the template drops reasoning.
  */
 final class RecurrentCheckpoints {
     private static final int ROW = 1;
@@ -18,64 +18,64 @@ final class RecurrentCheckpoints {
     private final MemorySegment context;
     private final int sequences;
 
-    /** How many positions each sequence of llama.cpp's holds that is none of the served. */
-    private final int[] held;
+    /** Positions held by each checkpoint, indexed by llama.cpp sequence id. */
+    private final int[] checkpointLengths;
 
     RecurrentCheckpoints(LlamaAbi abi, MemorySegment context, int sequences) {
         this.abi = abi;
         this.context = context;
         this.sequences = sequences;
-        this.held = new int[sequences(sequences)];
+        this.checkpointLengths = new int[totalSequences(sequences)];
     }
 
-    /** Sequences that llama.cpp must tell apart for so many. */
-    static int sequences(int served) {
+    /** The number of llama.cpp sequences needed, including checkpoints. */
+    static int totalSequences(int served) {
         return (1 + CHUNK) * served;
     }
 
-    /** Stays where the sequences of a batch are, which is computed next. */
-    void stay(BatchInput rows, int[] lengths) {
+    /** Checkpoints the sequences of the batch that is about to be computed. */
+    void save(BatchInput rows, int[] lengths) {
         boolean chunk = rows.count() > 1 && rows.sequence[0] == rows.sequence[1];
         for (int row = 0; row < (chunk ? 1 : rows.count()); row++) {
             int sequence = rows.sequence[row];
-            int here = lengths[sequence];
-            forget(sequence, ROW);
+            int length = lengths[sequence];
+            discard(sequence, ROW);
             if (chunk) {
-                forget(sequence, CHUNK);
+                discard(sequence, CHUNK);
             }
-            if (here > 0) {
-                int checkpoint = id(sequence, chunk ? CHUNK : ROW);
-                abi.copy(context, sequence, checkpoint, 0, here);
-                held[checkpoint] = here;
+            if (length > 0) {
+                int checkpoint = checkpointId(sequence, chunk ? CHUNK : ROW);
+                abi.copy(context, sequence, checkpoint, 0, length);
+                checkpointLengths[checkpoint] = length;
             }
         }
     }
 
     /**
-     * Takes a sequence back to {@code position}, which it has passed, or to the last before it that
-     * can be had.
+     * Rolls a sequence back to the latest checkpoint at or before {@code position}, which it has
+     * passed.
      *
-     * @return how many positions it holds then
+     * @return the number of positions it then holds
      */
-    int back(int sequence, int position) {
+    int rollBack(int sequence, int position) {
         abi.truncate(context, sequence, 0);
         for (int kind = ROW; kind <= CHUNK; kind++) {
-            int checkpoint = id(sequence, kind);
-            if (held[checkpoint] > 0 && held[checkpoint] <= position) {
-                abi.copy(context, checkpoint, sequence, 0, held[checkpoint]);
-                return held[checkpoint];
+            int checkpoint = checkpointId(sequence, kind);
+            if (checkpointLengths[checkpoint] > 0 && checkpointLengths[checkpoint] <= position) {
+                abi.copy(context, checkpoint, sequence, 0, checkpointLengths[checkpoint]);
+                return checkpointLengths[checkpoint];
             }
-            forget(sequence, kind);
+            discard(sequence, kind);
         }
         return 0;
     }
 
-    private void forget(int sequence, int kind) {
-        abi.truncate(context, id(sequence, kind), 0);
-        held[id(sequence, kind)] = 0;
+    private void discard(int sequence, int kind) {
+        abi.truncate(context, checkpointId(sequence, kind), 0);
+        checkpointLengths[checkpointId(sequence, kind)] = 0;
     }
 
-    private int id(int sequence, int kind) {
+    private int checkpointId(int sequence, int kind) {
         return kind * sequences + sequence;
     }
 }

@@ -8,70 +8,74 @@ import coop.sahkar.worker.engine.StageShape;
 import java.lang.foreign.MemorySegment;
 
 /**
- * Checks a batch before llama.cpp sees it: what is wrong here would end the process there, or
- * silently spoil a sequence.
+ * Validates a batch before llama.cpp sees it; invalid rows would abort the process or silently
+ * corrupt a sequence.
  */
 final class RowValidator {
-    private static final int ABSOLUTE = 0x7fff_ffff;
-    private static final int INFINITY = Float.floatToRawIntBits(Float.POSITIVE_INFINITY);
+    private static final int ABS_MASK = 0x7fff_ffff;
+    private static final int INFINITY_BITS = Float.floatToRawIntBits(Float.POSITIVE_INFINITY);
 
     private final StageShape shape;
-    private final int mostPositions;
-    private final int[] next;
+    private final int maxPositions;
+    private final int[] nextPositions;
     private final int[] bits;
 
     /**
-     * @param mostPositions that the model can tell apart
+     * Creates a validator.
+     *
+     * @param maxPositions the model's position limit
      */
-    RowValidator(StageShape shape, int mostPositions) {
+    RowValidator(StageShape shape, int maxPositions) {
         this.shape = shape;
-        this.mostPositions = mostPositions;
-        next = new int[shape.maxSequences()];
+        this.maxPositions = maxPositions;
+        nextPositions = new int[shape.maxSequences()];
         bits = new int[shape.width()];
     }
 
     /**
+     * Validates all rows.
+     *
      * @param lengths how many positions each sequence holds
      */
-    void check(BatchInput rows, int[] lengths) throws StageException {
+    void validate(BatchInput rows, int[] lengths) throws StageException {
         int count = rows.count();
         if (count < 1 || count > shape.maxRows()) {
             throw new StageException(
                     "a batch of %d rows; this stage takes 1 to %d"
                             .formatted(count, shape.maxRows()));
         }
-        System.arraycopy(lengths, 0, next, 0, next.length);
+        System.arraycopy(lengths, 0, nextPositions, 0, nextPositions.length);
         for (int row = 0; row < count; row++) {
             checkRow(rows, row);
         }
-        if (!shape.head()) {
+        if (!shape.isHead()) {
             checkHidden(rows);
         }
     }
 
     private void checkRow(BatchInput rows, int row) throws StageException {
         int sequence = rows.sequence[row];
-        if (sequence < 0 || sequence >= next.length) {
+        if (sequence < 0 || sequence >= nextPositions.length) {
             throw new StageException(
                     "row %d is of sequence %d; this stage has sequences 0 to %d"
-                            .formatted(row, sequence, next.length - 1));
+                            .formatted(row, sequence, nextPositions.length - 1));
         }
-        if (rows.position[row] != next[sequence]) {
+        if (rows.position[row] != nextPositions[sequence]) {
             throw new StageException(
                     "row %d of sequence %d stands at position %d; position %d comes next"
-                            .formatted(row, sequence, rows.position[row], next[sequence]));
+                            .formatted(row, sequence, rows.position[row], nextPositions[sequence]));
         }
-        if (rows.position[row] >= mostPositions) {
+        if (rows.position[row] >= maxPositions) {
             throw new StageException(
                     "row %d of sequence %d stands at position %d; this model knows %d positions"
-                            .formatted(row, sequence, rows.position[row], mostPositions));
+                            .formatted(row, sequence, rows.position[row], maxPositions));
         }
-        next[sequence]++;
+        nextPositions[sequence]++;
         int token = rows.token[row];
-        if (shape.head() && (token < 0 || token >= shape.vocabulary())) {
+        if (shape.isHead() && (token < 0 || token >= shape.vocabularySize())) {
             throw new StageException(
                     "row %d of sequence %d has token %d; the vocabulary has tokens 0 to %d"
-                            .formatted(row, sequence, token, shape.vocabulary() - 1));
+                            .formatted(row, sequence, token, shape.vocabularySize() - 1));
         }
     }
 
@@ -84,7 +88,7 @@ final class RowValidator {
                             .formatted(hidden.byteSize(), rows.capacity(), shape.width()));
         }
         for (int row = 0; row < rows.count(); row++) {
-            if (largest(hidden, row * rowBytes) >= INFINITY) {
+            if (maxAbsBits(hidden, row * rowBytes) >= INFINITY_BITS) {
                 throw new StageException(
                         "the hidden state of row %d, sequence %d, position %d is not a number"
                                 .formatted(row, rows.sequence[row], rows.position[row]));
@@ -92,13 +96,15 @@ final class RowValidator {
         }
     }
 
-    /** The largest absolute value, as bits: of floats, the bits of NaN and infinity are largest. */
-    private int largest(MemorySegment floats, long offset) {
+    /**
+     * The raw bits of the largest absolute value; NaN and infinity compare above all finite floats.
+     */
+    private int maxAbsBits(MemorySegment floats, long offset) {
         MemorySegment.copy(floats, JAVA_INT, offset, bits, 0, bits.length);
-        int largest = 0;
-        for (int one : bits) {
-            largest = Math.max(largest, one & ABSOLUTE);
+        int max = 0;
+        for (int value : bits) {
+            max = Math.max(max, value & ABS_MASK);
         }
-        return largest;
+        return max;
     }
 }

@@ -8,7 +8,7 @@ import static java.lang.foreign.ValueLayout.JAVA_LONG;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 
-/** The C functions about samplers. A sampler belongs to one thread. */
+/** Bindings for llama.cpp's sampler functions. A sampler is confined to one thread. */
 final class SamplerBindings {
     private final LlamaAbi abi;
     private final MethodHandle free;
@@ -58,7 +58,7 @@ final class SamplerBindings {
         try {
             free.invokeExact(sampler);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -66,7 +66,7 @@ final class SamplerBindings {
         try {
             apply.invokeExact(sampler, candidates);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -74,7 +74,7 @@ final class SamplerBindings {
         try {
             accept.invokeExact(sampler, token);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -82,18 +82,20 @@ final class SamplerBindings {
         try {
             reset.invokeExact(sampler);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     /**
-     * @param entries {@code count} pairs of a token (i32) and what is added to its logit (f32)
+     * Creates a logit bias sampler.
+     *
+     * @param entries {@code count} pairs of token (i32) and bias (f32)
      */
     MemorySegment logitBias(int vocabulary, int count, MemorySegment entries) {
         try {
             return (MemorySegment) logitBias.invokeExact(vocabulary, count, entries);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -106,7 +108,7 @@ final class SamplerBindings {
         try {
             return (MemorySegment) topK.invokeExact(k);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -126,7 +128,7 @@ final class SamplerBindings {
         try {
             return (MemorySegment) init.invokeExact(p, minKeep);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -134,7 +136,7 @@ final class SamplerBindings {
         try {
             return (MemorySegment) topNSigma.invokeExact(n);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -143,7 +145,7 @@ final class SamplerBindings {
         try {
             return (MemorySegment) xtc.invokeExact(1f, threshold, minKeep, 0);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -151,22 +153,22 @@ final class SamplerBindings {
         try {
             return (MemorySegment) dynamicTemperature.invokeExact(temperature, range, exponent);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
     /**
-     * Allows what a grammar allows.
+     * Creates a grammar sampler.
      *
      * @param text GBNF, as a C string
-     * @param root name of the rule to begin with, as a C string
-     * @return null's address if it is no grammar
+     * @param root the start rule's name, as a C string
+     * @return NULL if the grammar does not parse
      */
     MemorySegment grammar(MemorySegment vocabulary, MemorySegment text, MemorySegment root) {
         try {
             return (MemorySegment) grammar.invokeExact(vocabulary, text, root);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 
@@ -174,7 +176,7 @@ final class SamplerBindings {
         try {
             return (MemorySegment) this.temperature.invokeExact(temperature);
         } catch (Throwable t) {
-            throw Symbols.broken(t);
+            throw Symbols.unchecked(t);
         }
     }
 }

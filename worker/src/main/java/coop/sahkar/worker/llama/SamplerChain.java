@@ -37,6 +37,8 @@ final class SamplerChain implements AutoCloseable {
     private final List<Runnable> cleanup = new ArrayList<>();
 
     /**
+     * Builds the chain.
+     *
      * @param tokenText the text of a token, control tokens included
      */
     SamplerChain(
@@ -49,7 +51,7 @@ final class SamplerChain implements AutoCloseable {
         this.sampling = sampling;
         extended = sampling.extended();
         for (SamplerType type : order()) {
-            if (isOn(type)) {
+            if (isEnabled(type)) {
                 steps.add(open(type, tokenText));
             }
         }
@@ -66,7 +68,7 @@ final class SamplerChain implements AutoCloseable {
                 : List.of(SamplerType.values());
     }
 
-    /** Whether the token is the likeliest one after penalties, so that no filter has to run. */
+    /** True if the token is the argmax after penalties, so that no filter has to run. */
     boolean isGreedy() {
         return sampling.temperature() == 0
                 && extended.dynatempRange() == 0
@@ -74,14 +76,14 @@ final class SamplerChain implements AutoCloseable {
                 && extended.order().isEmpty();
     }
 
-    /** Whether it leaves the candidates unchanged. */
+    /** True if the chain has no steps. */
     boolean isEmpty() {
         return steps.isEmpty();
     }
 
-    private boolean isOn(SamplerType type) {
+    private boolean isEnabled(SamplerType type) {
         return switch (type) {
-            case PENALTIES -> PenaltySampler.areOn(sampling);
+            case PENALTIES -> PenaltySampler.isEnabled(sampling);
             case DRY -> extended.dry().multiplier() > 0;
             case TOP_N_SIGMA -> extended.topNSigma() > 0;
             case TOP_K -> sampling.topK() > 0;
@@ -101,22 +103,24 @@ final class SamplerChain implements AutoCloseable {
             case DRY -> dry(new DryPenalty(extended.dry(), tokenText));
             // b4916 counts logits of minus infinity in the standard deviation.
             case TOP_N_SIGMA ->
-                    after(candidates::dropImpossible, own(calls.topNSigma(extended.topNSigma())));
-            case TOP_K -> own(calls.topK(sampling.topK()));
+                    after(
+                            candidates::dropImpossible,
+                            nativeStep(calls.topNSigma(extended.topNSigma())));
+            case TOP_K -> nativeStep(calls.topK(sampling.topK()));
             case TOP_A -> (_, _) -> topA();
             case TYP_P ->
                     after(
                             () -> candidates.keepWithin(MAX_TYPICAL_GAP),
-                            own(calls.typical(sampling.typicalP(), minKeep)));
-            case TOP_P -> own(calls.topP(sampling.topP(), minKeep));
-            case MIN_P -> own(calls.minP(sampling.minP(), minKeep));
-            case XTC -> xtc(own(calls.xtc(extended.xtcThreshold(), minKeep)));
+                            nativeStep(calls.typical(sampling.typicalP(), minKeep)));
+            case TOP_P -> nativeStep(calls.topP(sampling.topP(), minKeep));
+            case MIN_P -> nativeStep(calls.minP(sampling.minP(), minKeep));
+            case XTC -> xtc(nativeStep(calls.xtc(extended.xtcThreshold(), minKeep)));
             case TEMPERATURE -> temperature();
         };
     }
 
     /** A step that applies one of llama.cpp's samplers, which is freed with this chain. */
-    private Step own(MemorySegment sampler) {
+    private Step nativeStep(MemorySegment sampler) {
         cleanup.add(() -> calls.free(sampler));
         return (_, _) -> calls.apply(sampler, candidates.array());
     }
@@ -129,13 +133,13 @@ final class SamplerChain implements AutoCloseable {
     }
 
     private Step penalties() {
-        PenaltySampler penalties = new PenaltySampler(calls, candidates.vocabulary(), sampling);
+        PenaltySampler penalties = new PenaltySampler(calls, candidates.vocabularySize(), sampling);
         cleanup.add(penalties::close);
         return (position, history) -> penalties.apply(candidates.array(), position, history);
     }
 
     private Step dry(DryPenalty dry) {
-        return (position, history) -> candidates.penalize(dry.at(position, history));
+        return (position, history) -> candidates.penalize(dry.penaltiesAt(position, history));
     }
 
     /** Keeps p >= a * max(p)^2, as KoboldCpp does; llama.cpp has no top-a. */
@@ -145,7 +149,7 @@ final class SamplerChain implements AutoCloseable {
 
     private Step xtc(Step exclude) {
         return (position, history) -> {
-            double coin = PositionRandom.unit(sampling.seed() ^ XTC_STREAM, position);
+            double coin = PositionRandom.uniform(sampling.seed() ^ XTC_STREAM, position);
             if (coin < extended.xtcProbability()) {
                 exclude.apply(position, history);
             }
@@ -157,12 +161,12 @@ final class SamplerChain implements AutoCloseable {
         float range = extended.dynatempRange();
         if (range == 0) {
             return temperature == 0
-                    ? (_, _) -> candidates.only(candidates.likeliest())
-                    : own(calls.temperature(temperature));
+                    ? (_, _) -> candidates.fillSingle(candidates.argmax())
+                    : nativeStep(calls.temperature(temperature));
         }
         float min = Math.max(temperature - range, MIN_DYNAMIC_TEMPERATURE);
         float max = Math.max(temperature + range, min);
-        return own(
+        return nativeStep(
                 calls.dynamicTemperature(
                         (max + min) / 2, (max - min) / 2, extended.dynatempExponent()));
     }

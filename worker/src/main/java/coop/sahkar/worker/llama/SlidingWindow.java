@@ -3,60 +3,62 @@ package coop.sahkar.worker.llama;
 import java.lang.foreign.MemorySegment;
 
 /**
- * Keeps the keys and values that have left the window of a model with sliding attention (Gemma,
- * gpt-oss). A sequence needs them again when it goes back: behind rejected drafts, for a chat's
- * next turn, or as the beginning of another one.
+ * Retains KV that has left the window of a model with sliding-window attention (Gemma, gpt-oss). A
+ * sequence needs it again when it is rolled back after rejected draft tokens or for a chat's next
+ * turn, and when it serves as a shared prefix.
  *
- * <p>llama.cpp gives such a cell to the next row of any sequence, however much room there is, and
- * later computes without it in silence. It never takes a cell that two sequences share. So each
- * sequence has a twin, which shares all of its complete windows. Twins take part in no batch, so
- * the context need not be opened for them.
+ * <p>llama.cpp reuses such a cell for the next row of any sequence, however much space is free, and
+ * later silently computes without it. It never reuses a cell that two sequences share. So each
+ * sequence has a shadow sequence that shares all of its complete windows. Shadows appear in no
+ * batch, so the context's sequence limit need not include them.
  */
 final class SlidingWindow {
-    /** The window of a model that attends to everything. */
+    /** The window size of a model with full attention. */
     static final int NONE = Integer.MAX_VALUE;
 
     private final LlamaAbi abi;
     private final MemorySegment context;
     private final int positions;
-    private final int served;
+    private final int sequenceCount;
 
     /**
-     * @param positions of the window, or {@link #NONE}
-     * @param served how many sequences the stage has
+     * Creates the window of a context.
+     *
+     * @param positions the window size, or {@link #NONE}
+     * @param sequenceCount the stage's number of sequences
      */
-    SlidingWindow(LlamaAbi abi, MemorySegment context, int positions, int served) {
+    SlidingWindow(LlamaAbi abi, MemorySegment context, int positions, int sequenceCount) {
         this.abi = abi;
         this.context = context;
         this.positions = positions;
-        this.served = served;
+        this.sequenceCount = sequenceCount;
     }
 
     int positions() {
         return positions;
     }
 
-    /** A sequence of nobody, empty between uses; only a model with a window has it. */
+    /** A scratch sequence, empty between uses; only models with a sliding window have it. */
     int scratch() {
-        return served;
+        return sequenceCount;
     }
 
-    /** A sequence that held {@code before} positions holds {@code now}. */
-    void grown(int sequence, int before, int now) {
-        if (before / positions < now / positions) {
-            abi.copy(context, sequence, twin(sequence), 0, now);
+    /** Updates the shadow after a sequence has grown past a window boundary. */
+    void onGrown(int sequence, int oldLength, int newLength) {
+        if (oldLength / positions < newLength / positions) {
+            abi.copy(context, sequence, shadow(sequence), 0, newLength);
         }
     }
 
-    /** Removes the positions of a sequence and its twin from {@code position} on. */
+    /** Removes the positions of a sequence and its shadow from {@code position} on. */
     void truncate(int sequence, int position) {
         abi.truncate(context, sequence, position);
         if (positions != NONE) {
-            abi.truncate(context, twin(sequence), position);
+            abi.truncate(context, shadow(sequence), position);
         }
     }
 
-    private int twin(int sequence) {
+    private int shadow(int sequence) {
         return scratch() + 1 + sequence;
     }
 }

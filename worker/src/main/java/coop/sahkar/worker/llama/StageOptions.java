@@ -1,26 +1,26 @@
 package coop.sahkar.worker.llama;
 
 /**
- * Room and threads of one stage.
+ * The capacity and thread count of one stage.
  *
- * @param threads threads that compute; llama.cpp's threads spin, so over all stages of a machine no
- *     more than it has cores
- * @param kvCells positions the KV cache holds over all sequences; the library rounds up
- * @param maxSequences sequences the KV cache tells apart
- * @param maxRows rows of one batch at most
- * @param kvType how keys and values are kept
+ * @param threads compute threads; llama.cpp's threads spin, so the total over a machine's stages
+ *     should not exceed its cores
+ * @param kvCells KV cache capacity in positions, over all sequences; the library rounds up
+ * @param maxSequences maximum sequences in the KV cache
+ * @param maxRows maximum rows per batch
+ * @param kvType the element type of the KV cache
  */
 public record StageOptions(int threads, int kvCells, int maxSequences, int maxRows, KvType kvType) {
     private static final int MAX_THREADS = 512;
 
-    /** Number format of keys and values. */
+    /** The element type of keys and values. */
     public enum KvType {
-        /** Four bytes a value: exact. */
+        /** Four bytes per value; exact. */
         F32(0),
-        /** Two bytes a value: what llama.cpp uses by itself. */
+        /** Two bytes per value; llama.cpp's default. */
         F16(1);
 
-        /** Its number in {@code enum ggml_type}. */
+        /** The id in {@code enum ggml_type}. */
         final int ggmlType;
 
         KvType(int ggmlType) {
@@ -35,8 +35,8 @@ public record StageOptions(int threads, int kvCells, int maxSequences, int maxRo
         require(maxRows >= 1 && maxRows <= kvCells, "maxRows (at most kvCells)", maxRows);
     }
 
-    private static void require(boolean holds, String name, int value) {
-        if (!holds) {
+    private static void require(boolean condition, String name, int value) {
+        if (!condition) {
             throw new IllegalArgumentException(name + " cannot be " + value);
         }
     }

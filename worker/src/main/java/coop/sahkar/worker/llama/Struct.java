@@ -6,7 +6,7 @@ import java.lang.foreign.MemorySegment;
 import java.lang.foreign.StructLayout;
 import java.lang.foreign.ValueLayout;
 
-/** A C struct in native memory, its fields reached by name. For parameters, not for hot paths. */
+/** A C struct in native memory with fields accessed by name. For parameters, not for hot paths. */
 record Struct(StructLayout layout, MemorySegment memory) {
     int getInt(String field) {
         return memory.get(ValueLayout.JAVA_INT, offset(field));

@@ -8,7 +8,7 @@ import java.lang.foreign.SymbolLookup;
 import java.lang.invoke.MethodHandle;
 import org.jspecify.annotations.Nullable;
 
-/** The C functions of one loaded library, found by name. */
+/** Looks up and binds the C functions of one loaded library. */
 final class Symbols {
     private static final Linker LINKER = Linker.nativeLinker();
 
@@ -16,7 +16,9 @@ final class Symbols {
     private final String library;
 
     /**
-     * @param library how messages name the library
+     * Wraps a lookup.
+     *
+     * @param library the library's name for messages
      */
     Symbols(SymbolLookup lookup, String library) {
         this.lookup = lookup;
@@ -49,8 +51,8 @@ final class Symbols {
                                         + " that Sahkar supports"));
     }
 
-    /** What a call through a bound handle can only throw when the binding itself is wrong. */
-    static IllegalStateException broken(@Nullable Throwable thrown) {
+    /** Rethrows an unchecked throwable; wraps a checked one, which implies a wrong binding. */
+    static IllegalStateException unchecked(@Nullable Throwable thrown) {
         if (thrown instanceof RuntimeException runtime) {
             throw runtime;
         }

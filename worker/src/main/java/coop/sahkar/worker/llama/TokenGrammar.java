@@ -6,10 +6,9 @@ import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
 
 /**
- * What a grammar allows after the tokens generated so far, through llama.cpp. Its state is that of
- * the tokens it was last shown: where they are not what a call says, as after a repair, it starts
- * again and follows them from the first on. Nothing is accepted that the grammar does not allow:
- * llama.cpp would end the process.
+ * Constrains sampling with a llama.cpp grammar. Its state reflects the tokens it last accepted; if
+ * a call's history differs, as after a repair, it resets and replays the tokens. Each token is
+ * checked before it is accepted, because llama.cpp aborts on one that the grammar forbids.
  */
 final class TokenGrammar implements AutoCloseable {
     private static final String ROOT = "root ::= ";
@@ -17,14 +16,16 @@ final class TokenGrammar implements AutoCloseable {
     private final SamplerBindings calls;
     private final Candidates candidates;
     private final MemorySegment sampler;
-    private final int from;
-    private int[] followed = new int[64];
+    private final int firstPosition;
+    private int[] accepted = new int[64];
     private int count;
 
     /**
+     * Parses the grammar.
+     *
      * @param vocabulary llama.cpp's handle
-     * @param sampling with a grammar
-     * @throws IllegalArgumentException if llama.cpp cannot read it
+     * @param sampling must have a grammar
+     * @throws IllegalArgumentException if llama.cpp cannot parse it
      */
     TokenGrammar(
             SamplerBindings calls,
@@ -33,44 +34,45 @@ final class TokenGrammar implements AutoCloseable {
             Sampling sampling) {
         this.calls = calls;
         this.candidates = candidates;
-        this.from = sampling.grammarFrom();
-        sampler = read(vocabulary, sampling.grammar());
+        this.firstPosition = sampling.grammarFrom();
+        sampler = parse(vocabulary, sampling.grammar());
         if (allowsEverything(sampler)) {
-            requireReadable(vocabulary, sampling.grammar());
+            requireParsed(vocabulary, sampling.grammar());
         }
     }
 
-    private MemorySegment read(MemorySegment vocabulary, String grammar) {
+    private MemorySegment parse(MemorySegment vocabulary, String grammar) {
         try (Arena arena = Arena.ofConfined()) {
-            MemorySegment read =
+            MemorySegment parsed =
                     calls.grammar(
                             vocabulary, arena.allocateFrom(grammar), arena.allocateFrom("root"));
-            if (read.address() == 0) {
+            if (parsed.address() == 0) {
                 throw new IllegalArgumentException("the grammar cannot be read");
             }
-            return read;
+            return parsed;
         }
     }
 
     private boolean allowsEverything(MemorySegment grammar) {
-        candidates.all();
+        candidates.fillUniform();
         calls.apply(grammar, candidates.array());
-        return candidates.dropImpossible() == candidates.vocabulary();
+        return candidates.dropImpossible() == candidates.vocabularySize();
     }
 
     /**
-     * llama.cpp b4916 makes of what it cannot read a grammar that allows everything; so does one
-     * for calls within text, to begin with. That one does not with something in front of its root.
+     * llama.cpp b4916 turns an unparsable grammar into one that allows everything, as a valid
+     * grammar for text with tool calls also does at first. Prefixing the root rule with a literal
+     * tells the two apart.
      */
-    private void requireReadable(MemorySegment vocabulary, String grammar) {
-        boolean readable = false;
+    private void requireParsed(MemorySegment vocabulary, String grammar) {
+        boolean valid = false;
         if (grammar.startsWith(ROOT) && grammar.lastIndexOf("root") == 0) {
             MemorySegment probe =
-                    read(vocabulary, ROOT + "\"x\" " + grammar.substring(ROOT.length()));
-            readable = !allowsEverything(probe);
+                    parse(vocabulary, ROOT + "\"x\" " + grammar.substring(ROOT.length()));
+            valid = !allowsEverything(probe);
             calls.free(probe);
         }
-        if (!readable) {
+        if (!valid) {
             calls.free(sampler);
             throw new IllegalArgumentException(
                     "the grammar cannot be read, or allows every token to begin with");
@@ -78,40 +80,43 @@ final class TokenGrammar implements AutoCloseable {
     }
 
     /**
-     * Brings the state behind the tokens before {@code position}.
+     * Advances the state over the tokens before {@code position}.
      *
      * @throws IllegalStateException if the grammar does not allow them
      */
-    void follow(int position, int[] history) {
-        int wanted = Math.max(0, position - from);
-        int same = Math.min(count, wanted);
-        if (count > wanted || !Arrays.equals(followed, 0, same, history, from, from + same)) {
+    void advanceTo(int position, int[] history) {
+        int targetCount = Math.max(0, position - firstPosition);
+        int common = Math.min(count, targetCount);
+        if (count > targetCount
+                || !Arrays.equals(
+                        accepted, 0, common, history, firstPosition, firstPosition + common)) {
             calls.reset(sampler);
             count = 0;
         }
-        followed = wanted > followed.length ? Arrays.copyOf(followed, 2 * wanted) : followed;
-        while (count < wanted) {
-            int token = history[from + count];
+        accepted =
+                targetCount > accepted.length ? Arrays.copyOf(accepted, 2 * targetCount) : accepted;
+        while (count < targetCount) {
+            int token = history[firstPosition + count];
             if (!allows(token)) {
                 throw new IllegalStateException(
-                        "the answer left its grammar at position " + (from + count));
+                        "the answer left its grammar at position " + (firstPosition + count));
             }
             calls.accept(sampler, token);
-            followed[count++] = token;
+            accepted[count++] = token;
         }
     }
 
-    /** Whether the token may come next. Leaves no candidate but it. */
+    /** True if the token may come next. Overwrites the candidates with this one token. */
     boolean allows(int token) {
-        candidates.only(token);
+        candidates.fillSingle(token);
         calls.apply(sampler, candidates.array());
         return candidates.dropImpossible() == 1;
     }
 
     /**
-     * Leaves the candidates that may come next.
+     * Keeps only the candidates that may come next.
      *
-     * @throws IllegalStateException if there is none
+     * @throws IllegalStateException if none remains
      */
     void apply(int position) {
         calls.apply(sampler, candidates.array());

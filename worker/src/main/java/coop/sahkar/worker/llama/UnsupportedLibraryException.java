@@ -2,7 +2,7 @@ package coop.sahkar.worker.llama;
 
 import java.io.Serial;
 
-/** A library that is not the llama.cpp it claims to be; {@link LlamaLibrary} says so in words. */
+/** A library cannot be loaded or is not a supported llama.cpp; {@link LlamaLibrary} reports it. */
 final class UnsupportedLibraryException extends RuntimeException {
     @Serial private static final long serialVersionUID = 1L;
 

@@ -1,7 +1,8 @@
 /**
- * llama.cpp behind java.lang.foreign: the only package that knows its C API. {@link
- * coop.sahkar.worker.llama.LlamaLibrary} loads it, {@link coop.sahkar.worker.llama.LlamaModel} a
- * shard, {@link coop.sahkar.worker.llama.LlamaStage} computes with it.
+ * The java.lang.foreign binding for llama.cpp, and the only package that uses its C API. {@link
+ * coop.sahkar.worker.llama.LlamaLibrary} loads the library, {@link
+ * coop.sahkar.worker.llama.LlamaModel} loads a shard, and {@link
+ * coop.sahkar.worker.llama.LlamaStage} computes with it.
  */
 @NullMarked
 package coop.sahkar.worker.llama;

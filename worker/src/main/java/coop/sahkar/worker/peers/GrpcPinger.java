@@ -14,13 +14,12 @@ import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
-/** Pings over gRPC, on connections of their own that are kept while a peer is measured. */
+/** Pings peers over dedicated gRPC connections, which stay open while a peer is being measured. */
 final class GrpcPinger implements Pinger {
-    /** Trips of one measurement; the first may also open the connection. */
-    private static final int TRIPS = 4;
+    /** The first ping may include connection setup. */
+    private static final int PINGS_PER_MEASUREMENT = 4;
 
-    /** A peer that does not answer within this does not answer. */
-    private static final long ANSWER_MILLIS = 2_000;
+    private static final long TIMEOUT_MILLIS = 2_000;
 
     private static final int MAX_REPLY_BYTES = 1024;
     private static final long IDLE_MINUTES = 2;
@@ -38,20 +37,20 @@ final class GrpcPinger implements Pinger {
     public OptionalLong roundTripNanos(PingTarget peer) {
         try {
             ManagedChannel channel = channels.computeIfAbsent(peer.endpoint(), this::channel);
-            long least = Long.MAX_VALUE;
-            for (int trip = 0; trip < TRIPS; trip++) {
-                long sent = Time.system().nanoTime();
+            long minNanos = Long.MAX_VALUE;
+            for (int i = 0; i < PINGS_PER_MEASUREMENT; i++) {
+                long sentNanos = Time.system().nanoTime();
                 PingReply reply =
                         PeerGrpc.newBlockingStub(channel)
                                 .withDeadlineAfter(
-                                        time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS)
+                                        time.stretch(TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
                                 .ping(PingRequest.getDefaultInstance());
-                least = Math.min(least, Time.system().nanoTime() - sent);
+                minNanos = Math.min(minNanos, Time.system().nanoTime() - sentNanos);
                 if (!reply.getWorkerId().equals(peer.workerId())) {
                     return OptionalLong.empty();
                 }
             }
-            return OptionalLong.of(least);
+            return OptionalLong.of(minNanos);
         } catch (StatusRuntimeException | IllegalArgumentException unreachable) {
             return OptionalLong.empty();
         }
@@ -69,10 +68,10 @@ final class GrpcPinger implements Pinger {
     }
 
     @Override
-    public void keepOnly(List<PingTarget> peers) {
-        List<String> wanted = peers.stream().map(PingTarget::endpoint).toList();
+    public void retainConnections(List<PingTarget> peers) {
+        List<String> endpoints = peers.stream().map(PingTarget::endpoint).toList();
         for (String endpoint : new ArrayList<>(channels.keySet())) {
-            if (!wanted.contains(endpoint)) {
+            if (!endpoints.contains(endpoint)) {
                 ManagedChannel channel = channels.remove(endpoint);
                 if (channel != null) {
                     channel.shutdownNow();
@@ -83,6 +82,6 @@ final class GrpcPinger implements Pinger {
 
     @Override
     public void close() {
-        keepOnly(List.of());
+        retainConnections(List.of());
     }
 }

@@ -14,55 +14,59 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Measures the way to the peers that coordinators name, round after round, one peer at a time, and
- * tells each coordinator what it asked for. A thread of its own does it: a ping waits.
+ * Periodically measures the latency to the peers that coordinators name, one peer at a time, and
+ * reports to each coordinator the peers it requested. Uses its own thread, because pings block.
  */
 public final class PeerLatencyMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PeerLatencyMonitor.class);
-    private static final int LEAST_PAUSE_MILLIS = 1_000;
-    private static final int MOST_PAUSE_MILLIS = 600_000;
+    private static final int MIN_INTERVAL_MILLIS = 1_000;
+    private static final int MAX_INTERVAL_MILLIS = 600_000;
 
-    /** Time for a list that is being put together to be complete. */
-    private static final int FIRST_PAUSE_MILLIS = 200;
+    /** Lets further updates to the peer list arrive before a round starts. */
+    private static final int INITIAL_DELAY_MILLIS = 200;
 
-    private final Pinger pings;
-    private final BiConsumer<String, SortedMap<String, Integer>> told;
-    private final ScheduledExecutorService thread;
-    private final PeerLatencyTable book = new PeerLatencyTable();
-    private int pauseMillis = MOST_PAUSE_MILLIS;
-    private @Nullable Future<?> next;
+    private final Pinger pinger;
+    private final BiConsumer<String, SortedMap<String, Integer>> listener;
+    private final ScheduledExecutorService executor;
+    private final PeerLatencyTable table = new PeerLatencyTable();
+    private int roundIntervalMillis = MAX_INTERVAL_MILLIS;
+    private @Nullable Future<?> nextRound;
 
     /**
-     * Idle until {@link #wanted}.
+     * Creates a monitor that is idle until {@link #setPeers} is called.
      *
-     * @param told hears, for each coordinator that asked, one way to each peer in microseconds by
-     *     id, 0 where it cannot be reached; called on the meter's thread after each round
-     * @param transport how peers are dialled
+     * @param listener receives, for each requesting coordinator, the one-way latency in
+     *     microseconds by worker id, 0 if unreachable; called on the monitor's thread after each
+     *     round
+     * @param transport connects to peers
      */
     public PeerLatencyMonitor(
-            BiConsumer<String, SortedMap<String, Integer>> told, Transport transport, Time time) {
-        this(new GrpcPinger(transport, time), told, time);
+            BiConsumer<String, SortedMap<String, Integer>> listener,
+            Transport transport,
+            Time time) {
+        this(new GrpcPinger(transport, time), listener, time);
     }
 
     PeerLatencyMonitor(
-            Pinger pings, BiConsumer<String, SortedMap<String, Integer>> told, Time time) {
-        this.pings = pings;
-        this.thread = time.newScheduler("peer-latency");
-        this.told = told;
+            Pinger pinger, BiConsumer<String, SortedMap<String, Integer>> listener, Time time) {
+        this.pinger = pinger;
+        this.executor = time.newScheduler("peer-latency");
+        this.listener = listener;
     }
 
     /**
-     * A coordinator says which peers to measure from now on.
+     * Replaces the list of peers that a coordinator wants measured.
      *
-     * @param intervalMillis pause between two rounds, brought within bounds
+     * @param intervalMillis delay between rounds; clamped to the allowed range
      */
-    public void wanted(String coordinator, List<PingTarget> peers, int intervalMillis) {
+    public void setPeers(String coordinator, List<PingTarget> peers, int intervalMillis) {
         try {
-            thread.execute(() -> {
-                pauseMillis = Math.clamp(intervalMillis, LEAST_PAUSE_MILLIS, MOST_PAUSE_MILLIS);
-                book.wanted(coordinator, peers);
-                pings.keepOnly(book.all());
-                schedule(FIRST_PAUSE_MILLIS);
+            executor.execute(() -> {
+                roundIntervalMillis =
+                        Math.clamp(intervalMillis, MIN_INTERVAL_MILLIS, MAX_INTERVAL_MILLIS);
+                table.setPeers(coordinator, peers);
+                pinger.retainConnections(table.allPeers());
+                schedule(INITIAL_DELAY_MILLIS);
             });
         } catch (RejectedExecutionException closing) {
             LOG.debug("nothing is measured any more: the worker is closing");
@@ -70,40 +74,40 @@ public final class PeerLatencyMonitor implements AutoCloseable {
     }
 
     private void schedule(int millis) {
-        if (next != null) {
-            next.cancel(false);
+        if (nextRound != null) {
+            nextRound.cancel(false);
         }
-        next = thread.schedule(this::measure, millis, TimeUnit.MILLISECONDS);
+        nextRound = executor.schedule(this::measure, millis, TimeUnit.MILLISECONDS);
     }
 
     private void measure() {
-        for (PingTarget peer : book.all()) {
-            if (thread.isShutdown()) {
+        for (PingTarget peer : table.allPeers()) {
+            if (executor.isShutdown()) {
                 return;
             }
-            book.measured(peer, pings.roundTripNanos(peer));
+            table.record(peer, pinger.roundTripNanos(peer));
         }
-        book.latencies()
+        table.latencies()
                 .forEach((coordinator, latencies) -> {
                     if (!latencies.isEmpty()) {
-                        told.accept(coordinator, latencies);
+                        listener.accept(coordinator, latencies);
                     }
                 });
-        if (!thread.isShutdown()) {
-            schedule(pauseMillis);
+        if (!executor.isShutdown()) {
+            schedule(roundIntervalMillis);
         }
     }
 
     @Override
     public void close() {
-        thread.shutdownNow();
+        executor.shutdownNow();
         try {
-            if (!thread.awaitTermination(LEAST_PAUSE_MILLIS, TimeUnit.MILLISECONDS)) {
+            if (!executor.awaitTermination(MIN_INTERVAL_MILLIS, TimeUnit.MILLISECONDS)) {
                 LOG.debug("a ping still waits for its answer");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        pings.close();
+        pinger.close();
     }
 }

@@ -9,25 +9,24 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Which peers to measure for whom, and what was measured. Pure; owned by one thread.
+ * The peers that each coordinator wants measured, and their latencies. Pure; owned by one thread.
  *
- * <p>A measurement is half a round trip, smoothed: a shorter way is believed quickly, since nothing
- * but the way itself can make a trip short, a longer one slowly. A peer that does not answer three
- * times in a row cannot be reached.
+ * <p>Latency is half the round-trip time, smoothed. It falls quickly, because noise cannot shorten
+ * a round trip, and rises slowly. A peer that fails three measurements in a row is unreachable.
  */
 final class PeerLatencyTable {
-    /** What is said of a peer that cannot be reached. */
+    /** The latency reported for an unreachable peer. */
     static final int UNREACHABLE = 0;
 
-    /** Peers measured in all, for however many coordinators. */
+    /** Limit on measured peers across all coordinators. */
     static final int MAX_PEERS = 2 * Limits.MAX_MEASURED_PEERS;
 
-    private static final int FAILURES_TO_GIVE_UP = 3;
-    private static final int QUICK = 2;
-    private static final int SLOW = 4;
+    private static final int UNREACHABLE_AFTER_FAILURES = 3;
+    private static final int DECREASE_DIVISOR = 2;
+    private static final int INCREASE_DIVISOR = 4;
 
-    private final SortedMap<String, List<PingTarget>> wishes = new TreeMap<>();
-    private final SortedMap<String, Measurement> measured = new TreeMap<>();
+    private final SortedMap<String, List<PingTarget>> peersByCoordinator = new TreeMap<>();
+    private final SortedMap<String, Measurement> measurements = new TreeMap<>();
 
     private static final class Measurement {
         final String endpoint;
@@ -39,66 +38,76 @@ final class PeerLatencyTable {
         }
     }
 
-    /** A coordinator says which peers it wants measured; it replaces what it said before. */
-    void wanted(String coordinator, List<PingTarget> peers) {
-        wishes.put(coordinator, List.copyOf(peers));
-        SortedMap<String, String> now = new TreeMap<>();
-        all().forEach(peer -> now.put(peer.workerId(), peer.endpoint()));
-        measured.entrySet().removeIf(e -> !e.getValue().endpoint.equals(now.get(e.getKey())));
+    /** Replaces the list of peers that a coordinator wants measured. */
+    void setPeers(String coordinator, List<PingTarget> peers) {
+        peersByCoordinator.put(coordinator, List.copyOf(peers));
+        SortedMap<String, String> endpoints = new TreeMap<>();
+        allPeers().forEach(peer -> endpoints.put(peer.workerId(), peer.endpoint()));
+        measurements
+                .entrySet()
+                .removeIf(
+                        entry -> !entry.getValue().endpoint.equals(endpoints.get(entry.getKey())));
     }
 
     /** The peers to measure. */
-    List<PingTarget> all() {
-        SortedMap<String, PingTarget> all = new TreeMap<>();
-        for (List<PingTarget> wish : wishes.values()) {
-            for (PingTarget peer : wish) {
-                if (all.size() < MAX_PEERS) {
-                    all.putIfAbsent(peer.workerId(), peer);
+    List<PingTarget> allPeers() {
+        SortedMap<String, PingTarget> result = new TreeMap<>();
+        for (List<PingTarget> requested : peersByCoordinator.values()) {
+            for (PingTarget peer : requested) {
+                if (result.size() < MAX_PEERS) {
+                    result.putIfAbsent(peer.workerId(), peer);
                 }
             }
         }
-        return new ArrayList<>(all.values());
+        return new ArrayList<>(result.values());
     }
 
     /**
-     * A peer was measured.
+     * Records a measurement.
      *
-     * @param roundTripNanos empty when it did not answer
+     * @param roundTripNanos empty if the peer did not reply
      */
-    void measured(PingTarget peer, OptionalLong roundTripNanos) {
-        Measurement known =
-                measured.computeIfAbsent(peer.workerId(), _ -> new Measurement(peer.endpoint()));
+    void record(PingTarget peer, OptionalLong roundTripNanos) {
+        Measurement measurement =
+                measurements.computeIfAbsent(
+                        peer.workerId(), _ -> new Measurement(peer.endpoint()));
         if (roundTripNanos.isEmpty()) {
-            known.failures++;
+            measurement.failures++;
             return;
         }
-        known.failures = 0;
+        measurement.failures = 0;
         long micros = Math.max(1, roundTripNanos.getAsLong() / 2_000);
-        if (known.micros == 0) {
-            known.micros = micros;
+        if (measurement.micros == 0) {
+            measurement.micros = micros;
         } else {
-            known.micros += (micros - known.micros) / (micros < known.micros ? QUICK : SLOW);
+            measurement.micros +=
+                    (micros - measurement.micros)
+                            / (micros < measurement.micros ? DECREASE_DIVISOR : INCREASE_DIVISOR);
         }
     }
 
-    /** One way to each peer that a coordinator wants to know of, in microseconds by id. */
+    /**
+     * One-way latency in microseconds, by worker id, for the peers that a coordinator requested.
+     */
     SortedMap<String, Integer> latencies(String coordinator) {
-        SortedMap<String, Integer> said = new TreeMap<>();
-        for (PingTarget peer : wishes.getOrDefault(coordinator, List.of())) {
-            Measurement known = measured.get(peer.workerId());
-            if (known != null && known.failures >= FAILURES_TO_GIVE_UP) {
-                said.put(peer.workerId(), UNREACHABLE);
-            } else if (known != null && known.micros > 0) {
-                said.put(peer.workerId(), (int) Math.min(Integer.MAX_VALUE, known.micros));
+        SortedMap<String, Integer> result = new TreeMap<>();
+        for (PingTarget peer : peersByCoordinator.getOrDefault(coordinator, List.of())) {
+            Measurement measurement = measurements.get(peer.workerId());
+            if (measurement != null && measurement.failures >= UNREACHABLE_AFTER_FAILURES) {
+                result.put(peer.workerId(), UNREACHABLE);
+            } else if (measurement != null && measurement.micros > 0) {
+                result.put(peer.workerId(), (int) Math.min(Integer.MAX_VALUE, measurement.micros));
             }
         }
-        return said;
+        return result;
     }
 
-    /** What is known for each coordinator that asked, by its name. */
+    /** The latencies for each requesting coordinator, by coordinator name. */
     Map<String, SortedMap<String, Integer>> latencies() {
-        Map<String, SortedMap<String, Integer>> all = new TreeMap<>();
-        wishes.keySet().forEach(coordinator -> all.put(coordinator, latencies(coordinator)));
-        return all;
+        Map<String, SortedMap<String, Integer>> result = new TreeMap<>();
+        peersByCoordinator
+                .keySet()
+                .forEach(coordinator -> result.put(coordinator, latencies(coordinator)));
+        return result;
     }
 }

@@ -1,9 +1,8 @@
 package coop.sahkar.worker.peers;
 
 /**
- * A worker to measure the way to.
+ * A worker whose latency is to be measured.
  *
- * @param workerId its id
- * @param endpoint host:port
+ * @param endpoint {@code host:port}
  */
 public record PingTarget(String workerId, String endpoint) {}

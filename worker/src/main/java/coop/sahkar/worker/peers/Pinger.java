@@ -6,13 +6,13 @@ import java.util.OptionalLong;
 /** Sends pings. Used by one thread. */
 interface Pinger extends AutoCloseable {
     /**
-     * The shortest of a few round trips, in nanoseconds; empty when the peer does not answer, or
-     * somebody else does. Waits for it.
+     * Blocks for a few pings and returns the shortest round trip in nanoseconds; empty if the peer
+     * does not reply or a different worker does.
      */
     OptionalLong roundTripNanos(PingTarget peer);
 
-    /** Lets go of connections to all but these. */
-    void keepOnly(List<PingTarget> peers);
+    /** Closes the connections to all other peers. */
+    void retainConnections(List<PingTarget> peers);
 
     @Override
     void close();

@@ -1,4 +1,4 @@
-/** Measures how far other workers are, as coordinators ask, so that routes can be drawn by it. */
+/** Measures the latency to other workers at the coordinators' request, as an input to routing. */
 @NullMarked
 package coop.sahkar.worker.peers;
 

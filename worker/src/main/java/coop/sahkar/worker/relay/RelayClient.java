@@ -22,69 +22,74 @@ import java.util.concurrent.ScheduledExecutorService;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A worker's dealings with the relays of its coordinators. Safe for use by many threads. */
+/**
+ * A worker's client for its coordinators' relays, for both incoming and outgoing connections.
+ * Thread-safe.
+ */
 public final class RelayClient implements RelayConnector, AutoCloseable {
-    private static final String SOURCE = "sahkar://";
-    private static final int FETCHES_AT_ONCE = 16;
+    private static final String SOURCE_SCHEME = "sahkar://";
+    private static final int FETCH_BACKLOG = 16;
     private static final Logger LOG = LoggerFactory.getLogger(RelayClient.class);
 
-    /** A link that is prepared is dialled by then, or never. */
-    private static final int DIAL_MILLIS = 5_000;
+    /** A prepared tunnel is closed if nothing connects to it within this time. */
+    private static final int ACCEPT_TIMEOUT_MILLIS = 5_000;
 
     private final Time time;
     private final String workerId;
     private final RelayedSockets sockets;
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService executor;
     private final Map<String, ByteString> tokens = new ConcurrentHashMap<>();
     private final Map<String, RelayListener> listeners = new ConcurrentHashMap<>();
 
     /**
-     * @param transport how coordinators are dialled
+     * Creates a client.
+     *
+     * @param transport connects to coordinators
      */
     public RelayClient(String workerId, Transport transport, Time time) {
         this.time = time;
         this.workerId = workerId;
         this.sockets = new RelayedSockets(transport, time);
-        this.thread = time.newScheduler("relay");
+        this.executor = time.newScheduler("relay");
     }
 
     /**
-     * A coordinator let this worker in.
+     * Records that a coordinator admitted this worker.
      *
      * @param coordinator {@code host:port}
-     * @param token proves to its relay that it did
+     * @param token proves the admission to that coordinator's relay
      */
-    public void admitted(String coordinator, ByteString token) {
+    public void onAdmitted(String coordinator, ByteString token) {
         tokens.put(coordinator, token);
     }
 
     /**
-     * Is reached through a coordinator from now on; asks again and again until it agrees. Called by
-     * one thread.
+     * Starts accepting connections through a coordinator, retrying until it agrees. Called by one
+     * thread.
      *
-     * @param own where this worker listens
+     * @param localAddress the address on which this worker listens
      */
-    public void serve(String coordinator, InetSocketAddress own) {
-        RelayListener known = listeners.get(coordinator);
-        if (known != null) {
-            known.again();
+    public void listen(String coordinator, InetSocketAddress localAddress) {
+        RelayListener existing = listeners.get(coordinator);
+        if (existing != null) {
+            existing.retryNow();
             return;
         }
-        RelayListener made =
+        RelayListener listener =
                 new RelayListener(
                         workerId,
                         coordinator,
-                        own,
+                        localAddress,
                         () -> tokens.getOrDefault(coordinator, ByteString.EMPTY),
                         sockets,
-                        thread,
+                        executor,
                         time);
-        listeners.put(coordinator, made);
-        made.start();
+        listeners.put(coordinator, listener);
+        listener.start();
     }
 
-    /** Is not reached through that coordinator any more; connections that stand go on. */
-    public void stop(String coordinator) {
+    /** Stops accepting connections through a coordinator; established ones stay open. */
+    public void stopListening(String coordinator) {
         RelayListener listener = listeners.remove(coordinator);
         if (listener != null) {
             listener.close();
@@ -92,90 +97,95 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
     }
 
     @Override
-    public InetSocketAddress open(RelayEndpoint to, SealedTicket ticket) throws IOException {
-        RelayChunk dial = chunk(dial(to).setTicket(Tickets.toWire(ticket)));
-        ServerSocket door = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
-        door.setSoTimeout(Math.toIntExact(time.stretch(DIAL_MILLIS)));
-        Thread.ofVirtual().name("relay-dial").start(() -> accept(door, to, dial));
-        return new InetSocketAddress(door.getInetAddress(), door.getLocalPort());
+    public InetSocketAddress open(RelayEndpoint target, SealedTicket ticket) throws IOException {
+        RelayChunk request = chunk(connectRequest(target).setTicket(Tickets.toWire(ticket)));
+        ServerSocket tunnel = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+        tunnel.setSoTimeout(Math.toIntExact(time.stretch(ACCEPT_TIMEOUT_MILLIS)));
+        Thread.ofVirtual().name("relay-dial").start(() -> accept(tunnel, target, request));
+        return new InetSocketAddress(tunnel.getInetAddress(), tunnel.getLocalPort());
     }
 
-    private RelayDial.Builder dial(RelayEndpoint to) throws IOException {
-        ByteString token = tokens.get(to.coordinator());
+    private RelayDial.Builder connectRequest(RelayEndpoint target) throws IOException {
+        ByteString token = tokens.get(target.coordinator());
         if (token == null) {
             throw new IOException(
                     "it is reached through coordinator %s only, which this worker is not attached to"
-                            .formatted(to.coordinator()));
+                            .formatted(target.coordinator()));
         }
         return RelayDial.newBuilder()
                 .setWorkerId(workerId)
                 .setToken(token)
-                .setTargetId(to.workerId());
+                .setTargetId(target.workerId());
     }
 
-    private static RelayChunk chunk(RelayDial.Builder dial) {
-        return RelayChunk.newBuilder().setDial(dial).build();
+    private static RelayChunk chunk(RelayDial.Builder request) {
+        return RelayChunk.newBuilder().setDial(request).build();
     }
 
     /**
-     * Opens a way to those sources of tensors that are relayed workers; the others stay as they
-     * are.
+     * Opens loopback tunnels to tensor sources that are relayed workers; other sources are
+     * unchanged.
      *
-     * @param sources as an assignment names them; one that can't be reached is left out
+     * @param sources as listed in an assignment; unreachable ones are omitted
      */
-    public TunneledSources reach(List<String> sources) {
+    public TunneledSources openTunnels(List<String> sources) {
         List<String> addresses = new ArrayList<>();
-        List<ServerSocket> doors = new ArrayList<>();
+        List<ServerSocket> tunnels = new ArrayList<>();
         for (String source : sources) {
-            String endpoint = source.startsWith(SOURCE) ? source.substring(SOURCE.length()) : "";
+            String endpoint =
+                    source.startsWith(SOURCE_SCHEME)
+                            ? source.substring(SOURCE_SCHEME.length())
+                            : "";
             RelayEndpoint relayed = RelayEndpoint.read(endpoint).orElse(null);
             if (relayed == null) {
                 addresses.add(source);
                 continue;
             }
             try {
-                RelayChunk dial = chunk(dial(relayed));
-                ServerSocket door =
-                        new ServerSocket(0, FETCHES_AT_ONCE, InetAddress.getLoopbackAddress());
-                doors.add(door);
+                RelayChunk request = chunk(connectRequest(relayed));
+                ServerSocket tunnel =
+                        new ServerSocket(0, FETCH_BACKLOG, InetAddress.getLoopbackAddress());
+                tunnels.add(tunnel);
                 addresses.add(
-                        SOURCE
-                                + door.getInetAddress().getHostAddress()
+                        SOURCE_SCHEME
+                                + tunnel.getInetAddress().getHostAddress()
                                 + ":"
-                                + door.getLocalPort());
-                Thread.ofVirtual().name("relay-fetch").start(() -> acceptAll(door, relayed, dial));
+                                + tunnel.getLocalPort());
+                Thread.ofVirtual()
+                        .name("relay-fetch")
+                        .start(() -> acceptAll(tunnel, relayed, request));
             } catch (IOException e) {
                 LOG.info("{} is left out: {}", source, e.getMessage());
             }
         }
-        return new TunneledSources(addresses, doors);
+        return new TunneledSources(addresses, tunnels);
     }
 
-    private void acceptAll(ServerSocket door, RelayEndpoint to, RelayChunk dial) {
+    private void acceptAll(ServerSocket tunnel, RelayEndpoint target, RelayChunk request) {
         try {
             while (true) {
-                sockets.carry(door.accept(), to.coordinator(), dial);
+                sockets.relay(tunnel.accept(), target.coordinator(), request);
             }
         } catch (IOException e) {
-            LOG.debug("nothing more is fetched from {}", to);
+            LOG.debug("nothing more is fetched from {}", target);
         }
     }
 
-    private void accept(ServerSocket door, RelayEndpoint to, RelayChunk dial) {
+    private void accept(ServerSocket tunnel, RelayEndpoint target, RelayChunk request) {
         Socket socket;
-        try (door) {
-            socket = door.accept();
+        try (tunnel) {
+            socket = tunnel.accept();
         } catch (IOException e) {
-            LOG.debug("{} was not dialled", to, e);
+            LOG.debug("{} was not dialled", target, e);
             return;
         }
-        sockets.carry(socket, to.coordinator(), dial);
+        sockets.relay(socket, target.coordinator(), request);
     }
 
     @Override
     public void close() {
         listeners.values().forEach(RelayListener::close);
-        thread.shutdown();
+        executor.shutdown();
         sockets.close();
     }
 }

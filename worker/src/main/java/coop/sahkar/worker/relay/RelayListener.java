@@ -25,52 +25,52 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Hears from one coordinator who calls this worker, and takes each call by connecting it with the
- * worker's own port. Comes back by itself until it is closed. State belongs to its thread.
+ * Receives incoming relayed calls from one coordinator and accepts each by connecting it to the
+ * worker's own port. Reconnects until it is closed. Its state is confined to its executor.
  */
 final class RelayListener {
     private static final Logger LOG = LoggerFactory.getLogger(RelayListener.class);
-    private static final long FIRST_WAIT_MILLIS = 200;
-    private static final long MAX_WAIT_MILLIS = 10_000;
-    private static final int CONNECT_MILLIS = 2_000;
+    private static final long INITIAL_BACKOFF_MILLIS = 200;
+    private static final long MAX_BACKOFF_MILLIS = 10_000;
+    private static final int CONNECT_TIMEOUT_MILLIS = 2_000;
 
     private final Time time;
     private final String workerId;
     private final String coordinator;
-    private final InetSocketAddress own;
+    private final InetSocketAddress localAddress;
     private final Supplier<ByteString> token;
     private final RelayedSockets sockets;
-    private final ScheduledExecutorService thread;
+    private final ScheduledExecutorService executor;
     private final ManagedChannel channel;
-    private long waitMillis = FIRST_WAIT_MILLIS;
+    private long backoffMillis = INITIAL_BACKOFF_MILLIS;
     private @Nullable Future<?> retry;
     private volatile boolean closed;
 
     RelayListener(
             String workerId,
             String coordinator,
-            InetSocketAddress own,
+            InetSocketAddress localAddress,
             Supplier<ByteString> token,
             RelayedSockets sockets,
-            ScheduledExecutorService thread,
+            ScheduledExecutorService executor,
             Time time) {
         this.time = time;
         this.workerId = workerId;
         this.coordinator = coordinator;
-        this.own = own;
+        this.localAddress = localAddress;
         this.token = token;
         this.sockets = sockets;
-        this.thread = thread;
+        this.executor = executor;
         this.channel = sockets.channel(coordinator);
     }
 
     void start() {
-        thread.execute(this::attach);
+        executor.execute(this::attach);
     }
 
-    /** Asks at once if it was about to ask later: the coordinator is there. */
-    void again() {
-        thread.execute(() -> {
+    /** Skips a pending backoff, because the coordinator is known to be reachable. */
+    void retryNow() {
+        executor.execute(() -> {
             if (retry != null && retry.cancel(false)) {
                 attach();
             }
@@ -90,57 +90,57 @@ final class RelayListener {
         }
     }
 
-    private void lost(Status why) {
+    private void onStreamLost(Status status) {
         if (closed) {
             return;
         }
-        LOG.info("{} relays no more: {}; asking again", coordinator, SpokenStatus.of(why));
+        LOG.info("{} relays no more: {}; asking again", coordinator, SpokenStatus.of(status));
         try {
-            retry = thread.schedule(this::attach, waitMillis, TimeUnit.MILLISECONDS);
+            retry = executor.schedule(this::attach, backoffMillis, TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
             LOG.debug("the worker is closing");
         }
-        waitMillis = Math.min(MAX_WAIT_MILLIS, waitMillis * 2);
+        backoffMillis = Math.min(MAX_BACKOFF_MILLIS, backoffMillis * 2);
     }
 
-    private void take(long call) {
-        waitMillis = FIRST_WAIT_MILLIS;
-        Thread.ofVirtual().name("relay-answer").start(() -> answer(call));
+    private void onIncomingCall(long call) {
+        backoffMillis = INITIAL_BACKOFF_MILLIS;
+        Thread.ofVirtual().name("relay-answer").start(() -> acceptCall(call));
     }
 
-    private void answer(long call) {
+    private void acceptCall(long call) {
         Socket socket = new Socket();
         try {
-            socket.connect(own, Math.toIntExact(time.stretch(CONNECT_MILLIS)));
+            socket.connect(localAddress, Math.toIntExact(time.stretch(CONNECT_TIMEOUT_MILLIS)));
         } catch (IOException e) {
             LOG.warn("a relayed call did not reach this worker's own port: {}", e.getMessage());
-            return; // the coordinator ends a call that is not taken
+            return; // the coordinator ends a call that is not accepted
         }
         RelayAnswer.Builder answer =
                 RelayAnswer.newBuilder().setWorkerId(workerId).setToken(token.get()).setCall(call);
-        sockets.carry(socket, coordinator, RelayChunk.newBuilder().setAnswer(answer).build());
+        sockets.relay(socket, coordinator, RelayChunk.newBuilder().setAnswer(answer).build());
     }
 
-    /** Connections that stand go on. */
+    /** Stops listening; established connections stay open. */
     void close() {
         closed = true;
         channel.shutdownNow();
     }
 
-    /** What the coordinator says. Each is handed to the thread. */
+    /** Passes the coordinator's messages to the executor. */
     private final class CallObserver
             implements ClientResponseObserver<RelayAttachRequest, RelayCall> {
         private @Nullable ClientCallStreamObserver<RelayAttachRequest> stream;
 
         @Override
-        public void beforeStart(ClientCallStreamObserver<RelayAttachRequest> started) {
-            started.disableAutoRequestWithInitial(1);
-            stream = started;
+        public void beforeStart(ClientCallStreamObserver<RelayAttachRequest> requestStream) {
+            requestStream.disableAutoRequestWithInitial(1);
+            stream = requestStream;
         }
 
         @Override
         public void onNext(RelayCall call) {
-            run(() -> take(call.getCall()));
+            submit(() -> onIncomingCall(call.getCall()));
             if (stream != null) {
                 stream.request(1);
             }
@@ -148,17 +148,17 @@ final class RelayListener {
 
         @Override
         public void onError(Throwable failure) {
-            run(() -> lost(Status.fromThrowable(failure)));
+            submit(() -> onStreamLost(Status.fromThrowable(failure)));
         }
 
         @Override
         public void onCompleted() {
-            run(() -> lost(Status.UNAVAILABLE.withDescription("it ended the line")));
+            submit(() -> onStreamLost(Status.UNAVAILABLE.withDescription("it ended the line")));
         }
 
-        private void run(Runnable task) {
+        private void submit(Runnable task) {
             try {
-                thread.execute(task);
+                executor.execute(task);
             } catch (RejectedExecutionException e) {
                 LOG.debug("the worker is closing");
             }

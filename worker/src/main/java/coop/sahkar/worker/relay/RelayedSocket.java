@@ -20,8 +20,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A socket of this machine whose bytes a coordinator carries. Both ways wait for each other: the
- * socket is read only while the call takes more, and the call only as fast as the socket does.
+ * A local socket whose bytes a coordinator relays over a gRPC call. Backpressure applies in both
+ * directions: the socket is read only while the call is ready, and the call only as fast as the
+ * socket accepts data.
  */
 final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChunk> {
     private static final Logger LOG = LoggerFactory.getLogger(RelayedSocket.class);
@@ -29,7 +30,7 @@ final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChu
     private final Socket socket;
     private final ManagedChannel channel;
     private final Consumer<RelayedSocket> onEnd;
-    private final Semaphore mayWrite = new Semaphore(0);
+    private final Semaphore writeReady = new Semaphore(0);
     private final AtomicBoolean ended = new AtomicBoolean();
     private @Nullable ClientCallStreamObserver<RelayChunk> call;
 
@@ -44,13 +45,13 @@ final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChu
     }
 
     @Override
-    public void beforeStart(ClientCallStreamObserver<RelayChunk> started) {
-        call = started;
-        started.disableAutoRequestWithInitial(1);
-        started.setOnReadyHandler(mayWrite::release);
+    public void beforeStart(ClientCallStreamObserver<RelayChunk> stream) {
+        call = stream;
+        stream.disableAutoRequestWithInitial(1);
+        stream.setOnReadyHandler(writeReady::release);
     }
 
-    /** Sends {@code first}, then what the socket gives, until it ends. */
+    /** Sends {@code first}, then the socket's data until end of stream. */
     void pump(RelayChunk first) {
         ClientCallStreamObserver<RelayChunk> out = Objects.requireNonNull(call);
         try {
@@ -58,7 +59,7 @@ final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChu
             out.onNext(first);
             InputStream in = socket.getInputStream();
             byte[] buffer = new byte[Limits.MAX_RELAY_CHUNK_BYTES];
-            while (takesMore(out)) {
+            while (awaitReady(out)) {
                 int count = in.read(buffer);
                 if (count < 0) {
                     break;
@@ -69,7 +70,9 @@ final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChu
                                 .build());
             }
             if (!ended.get()) {
-                out.onCompleted(); // the coordinator ends the call once the other end has it all
+                out
+                        .onCompleted(); // the coordinator ends the call once the peer has received
+                                        // everything
             }
         } catch (IOException | IllegalStateException e) {
             LOG.debug("a relayed socket broke", e);
@@ -80,10 +83,10 @@ final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChu
         }
     }
 
-    private boolean takesMore(ClientCallStreamObserver<RelayChunk> out)
+    private boolean awaitReady(ClientCallStreamObserver<RelayChunk> out)
             throws InterruptedException {
         while (!out.isReady() && !ended.get()) {
-            mayWrite.acquire();
+            writeReady.acquire();
         }
         return !ended.get();
     }
@@ -113,10 +116,10 @@ final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChu
         close();
     }
 
-    /** Ends it at this end. */
+    /** Closes the local side; idempotent. */
     void close() {
         if (ended.compareAndSet(false, true)) {
-            mayWrite.release();
+            writeReady.release();
             RelayedSockets.closeQuietly(socket);
             channel.shutdownNow();
             onEnd.accept(this);

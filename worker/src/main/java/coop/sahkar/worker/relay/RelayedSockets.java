@@ -17,8 +17,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * All connections of this worker that a coordinator carries. Each has a connection to the
- * coordinator of its own, so that one whose reader is slow holds back no other.
+ * All relayed connections of this worker. Each has its own connection to the coordinator, so that a
+ * slow reader does not block the others.
  */
 final class RelayedSockets implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RelayedSockets.class);
@@ -27,45 +27,42 @@ final class RelayedSockets implements AutoCloseable {
     private static final long KEEP_ALIVE_TIMEOUT_SECONDS = 5;
 
     private final Time time;
-    private final ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor();
+    private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
     private final Set<RelayedSocket> open = ConcurrentHashMap.newKeySet();
 
     private final Transport transport;
 
-    /**
-     * @param transport how coordinators are dialled
-     */
     RelayedSockets(Transport transport, Time time) {
         this.time = time;
         this.transport = transport;
     }
 
-    /** A connection to a coordinator. */
+    /** Opens a new channel to a coordinator. */
     ManagedChannel channel(String coordinator) {
         return transport
                 .to(coordinator, PeerRule.COORDINATOR)
                 .disableRetry()
-                .executor(threads)
+                .executor(executor)
                 .keepAliveTime(KEEP_ALIVE_SECONDS, TimeUnit.SECONDS)
                 .keepAliveTimeout(time.stretch(KEEP_ALIVE_TIMEOUT_SECONDS), TimeUnit.SECONDS)
                 .build();
     }
 
     /**
-     * Has a socket carried until either end closes.
+     * Relays a socket until either side closes.
      *
-     * @param first says to the coordinator whom with
+     * @param first tells the coordinator which peer to connect
      */
-    void carry(Socket socket, String coordinator, RelayChunk first) {
+    void relay(Socket socket, String coordinator, RelayChunk first) {
         if (open.size() >= MAX_SOCKETS) {
             LOG.warn("{} relayed connections are open, as many as may be", MAX_SOCKETS);
             closeQuietly(socket);
             return;
         }
-        RelayedSocket carried = new RelayedSocket(socket, channel(coordinator), open::remove);
-        open.add(carried);
-        var _ = RelayGrpc.newStub(carried.channel()).carry(carried);
-        threads.execute(() -> carried.pump(first));
+        RelayedSocket relayed = new RelayedSocket(socket, channel(coordinator), open::remove);
+        open.add(relayed);
+        var _ = RelayGrpc.newStub(relayed.channel()).carry(relayed);
+        executor.execute(() -> relayed.pump(first));
     }
 
     static void closeQuietly(Socket socket) {
@@ -79,6 +76,6 @@ final class RelayedSockets implements AutoCloseable {
     @Override
     public void close() {
         open.forEach(RelayedSocket::close);
-        threads.shutdown();
+        executor.shutdown();
     }
 }

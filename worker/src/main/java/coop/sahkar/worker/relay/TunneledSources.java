@@ -7,25 +7,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sources of tensors, each at an address that this machine can dial while this is open.
+ * Tensor sources, each with an address that this machine can connect to until this is closed.
  *
- * @param addresses as {@code Sources} takes them
- * @param doors ports on loopback that lead to relayed workers
+ * @param addresses the source URLs to download from
+ * @param tunnels loopback ports that forward to relayed workers
  */
-public record TunneledSources(List<String> addresses, List<ServerSocket> doors)
+public record TunneledSources(List<String> addresses, List<ServerSocket> tunnels)
         implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(TunneledSources.class);
 
     public TunneledSources {
         addresses = List.copyOf(addresses);
-        doors = List.copyOf(doors);
+        tunnels = List.copyOf(tunnels);
     }
 
     @Override
     public void close() {
-        for (ServerSocket door : doors) {
+        for (ServerSocket tunnel : tunnels) {
             try {
-                door.close();
+                tunnel.close();
             } catch (IOException e) {
                 LOG.debug("closing a door failed", e);
             }

@@ -1,6 +1,6 @@
 /**
- * Reaching workers that can't be dialled, and being reached as one: connections are carried by a
- * coordinator over calls that this worker opens.
+ * Connections to and from workers that cannot accept inbound connections, such as those behind NAT.
+ * A coordinator relays the bytes over gRPC calls that this worker opens.
  */
 @NullMarked
 package coop.sahkar.worker.relay;

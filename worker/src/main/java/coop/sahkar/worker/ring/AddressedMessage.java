@@ -3,8 +3,8 @@ package coop.sahkar.worker.ring;
 import coop.sahkar.worker.engine.StageMessage;
 
 /**
- * A message to a worker that may be several stages of the session's route.
+ * A message with its target stage; one worker may serve several stages of a route.
  *
- * @param firstBlock of the stage that it is for
+ * @param firstBlock the first layer of the target stage
  */
 public record AddressedMessage(StageMessage message, int firstBlock) {}

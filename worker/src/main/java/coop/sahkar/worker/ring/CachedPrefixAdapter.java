@@ -7,43 +7,43 @@ import coop.sahkar.proto.v1.SharedBeginning;
 import coop.sahkar.worker.engine.CachedPrefix;
 import coop.sahkar.worker.engine.SharedPrefix;
 
-/** What an {@link OpenSession} says of positions that a stage holds already. */
+/** Converts the {@link OpenSession} fields that describe positions a stage has already cached. */
 final class CachedPrefixAdapter {
     private CachedPrefixAdapter() {}
 
-    static void write(CachedPrefix keep, OpenSession.Builder wire) {
-        wire.setKeep(keep.positions())
-                .setTurn(keep.turn())
-                .setPriorTurn(keep.priorTurn())
-                .setPriorKeep(keep.priorPositions());
-        SharedPrefix beginning = keep.beginning();
-        if (beginning != null) {
+    static void write(CachedPrefix cached, OpenSession.Builder wire) {
+        wire.setKeep(cached.positions())
+                .setTurn(cached.turn())
+                .setPriorTurn(cached.priorTurn())
+                .setPriorKeep(cached.priorPositions());
+        SharedPrefix sharedPrefix = cached.sharedPrefix();
+        if (sharedPrefix != null) {
             wire.getBeginningBuilder()
-                    .setSessionHigh(beginning.session().high())
-                    .setSessionLow(beginning.session().low())
-                    .setEpoch(beginning.epoch())
-                    .setPositions(beginning.positions());
+                    .setSessionHigh(sharedPrefix.session().high())
+                    .setSessionLow(sharedPrefix.session().low())
+                    .setEpoch(sharedPrefix.epoch())
+                    .setPositions(sharedPrefix.positions());
         }
     }
 
-    /** Reads it, no position being beyond what the ticket allows. */
+    /** Reads the fields, clamping positions to the ticket's limit. */
     static CachedPrefix read(OpenSession wire, Ticket ticket) {
         return new CachedPrefix(
                 Math.max(1, wire.getTurn()),
-                positions(wire.getKeep(), ticket),
+                clampPositions(wire.getKeep(), ticket),
                 Math.max(0, wire.getPriorTurn()),
-                positions(wire.getPriorKeep(), ticket),
-                wire.hasBeginning() ? beginning(wire.getBeginning(), ticket) : null);
+                clampPositions(wire.getPriorKeep(), ticket),
+                wire.hasBeginning() ? sharedPrefix(wire.getBeginning(), ticket) : null);
     }
 
-    private static SharedPrefix beginning(SharedBeginning wire, Ticket ticket) {
+    private static SharedPrefix sharedPrefix(SharedBeginning wire, Ticket ticket) {
         return new SharedPrefix(
                 new SessionId(wire.getSessionHigh(), wire.getSessionLow()),
                 wire.getEpoch(),
-                positions(wire.getPositions(), ticket));
+                clampPositions(wire.getPositions(), ticket));
     }
 
-    private static int positions(int unsigned, Ticket ticket) {
+    private static int clampPositions(int unsigned, Ticket ticket) {
         return Math.clamp(Integer.toUnsignedLong(unsigned), 0, ticket.maxPositions());
     }
 }

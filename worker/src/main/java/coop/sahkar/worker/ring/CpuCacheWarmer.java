@@ -11,64 +11,67 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the code between two batches in the caches of a processor that waits for the next one. To
- * compute a batch is to read all weights of a shard, which throws everything else out; a token
- * would then meet cold code at every step of its way through a worker, and spend more time there
- * than on the network of a house. A stage that waits awake has the time to fetch it back before.
+ * Keeps the code that runs between two batches in the CPU caches while a stage waits. A batch reads
+ * all weights of the shard and evicts everything else. The next token would then hit cold code at
+ * every step through the worker, which costs more than a LAN hop. A polling stage uses its idle
+ * time to load that code again.
  */
 final class CpuCacheWarmer {
     private static final Logger log = LoggerFactory.getLogger(CpuCacheWarmer.class);
 
-    /** The first fetches the code, the second what the first one's misses threw out. */
-    private static final int TOKENS = 2;
+    /** The first token loads the code; the second reloads what the first one's misses evicted. */
+    private static final int TOKENS_PER_PASS = 2;
 
-    private final Executor preparing;
+    private final Executor setupExecutor;
     private final LongSupplier nanoClock;
-    private final AtomicBoolean begun = new AtomicBoolean();
-    private final ReentrantLock turn = new ReentrantLock();
-    private volatile @Nullable RingWarmup rehearsal;
+    private final AtomicBoolean setupStarted = new AtomicBoolean();
+    private final ReentrantLock lock = new ReentrantLock();
+    private volatile @Nullable RingWarmup warmup;
 
     /**
-     * @param preparing where the rehearsal is made ready, which takes some milliseconds
+     * Creates a warmer that is set up on first use.
+     *
+     * @param setupExecutor runs the setup, which takes a few milliseconds
      */
-    CpuCacheWarmer(Executor preparing, LongSupplier nanoClock) {
-        this.preparing = preparing;
+    CpuCacheWarmer(Executor setupExecutor, LongSupplier nanoClock) {
+        this.setupExecutor = setupExecutor;
         this.nanoClock = nanoClock;
     }
 
     /**
-     * Goes through it, on the caller's thread, in some tens of microseconds; does nothing while
-     * another thread does, or before it is made ready, which the first call sets off.
+     * Runs the code path on the caller's thread, which takes tens of microseconds. Does nothing
+     * while another thread is running it or until the setup, triggered by the first call, is
+     * complete.
      *
-     * @return how many tokens were rehearsed so far
+     * @return the number of warm-up tokens generated so far
      */
-    int pass() {
-        RingWarmup ready = rehearsal;
+    int warm() {
+        RingWarmup ready = warmup;
         if (ready == null) {
             prepareOnce();
             return 0;
         }
-        if (!turn.tryLock()) {
+        if (!lock.tryLock()) {
             return 0;
         }
         try {
             int tokens = 0;
-            for (int i = 0; i < TOKENS; i++) {
-                tokens = ready.token();
+            for (int i = 0; i < TOKENS_PER_PASS; i++) {
+                tokens = ready.generateToken();
             }
             return tokens;
         } catch (GeneralSecurityException | RuntimeException e) {
-            giveUp(e);
+            disable(e);
             return 0;
         } finally {
-            turn.unlock();
+            lock.unlock();
         }
     }
 
     private void prepareOnce() {
-        if (begun.compareAndSet(false, true)) {
+        if (setupStarted.compareAndSet(false, true)) {
             try {
-                preparing.execute(this::prepare);
+                setupExecutor.execute(this::prepare);
             } catch (RejectedExecutionException e) {
                 log.debug("This worker is closing; nothing is rehearsed");
             }
@@ -77,17 +80,17 @@ final class CpuCacheWarmer {
 
     private void prepare() {
         try {
-            RingWarmup made = RingWarmup.standing(nanoClock);
-            made.token();
-            rehearsal = made;
+            RingWarmup created = RingWarmup.onDemand(nanoClock);
+            created.generateToken();
+            warmup = created;
         } catch (GeneralSecurityException | RuntimeException e) {
-            giveUp(e);
+            disable(e);
         }
     }
 
-    /** Answers are only slower without. */
-    private void giveUp(Exception why) {
-        log.warn("Tokens will take longer here: {}", why.toString());
-        rehearsal = null;
+    /** Turns warming off, which only increases latency. */
+    private void disable(Exception cause) {
+        log.warn("Tokens will take longer here: {}", cause.toString());
+        warmup = null;
     }
 }

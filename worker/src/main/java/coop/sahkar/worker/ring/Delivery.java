@@ -3,9 +3,9 @@ package coop.sahkar.worker.ring;
 import coop.sahkar.worker.engine.StageInbox;
 import coop.sahkar.worker.engine.StageMessage;
 
-/** A message that was found in order, and the stage it is for. */
+/** A validated message and the inbox of its target stage. */
 record Delivery(StageInbox inbox, StageMessage message) {
-    /** Whether the stage took it. */
+    /** Returns false if the stage's mailbox is full. */
     boolean offer() {
         return inbox.offer(message);
     }

@@ -26,8 +26,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One link that another worker dialled, from its hello to its end. One message is read at a time:
- * while a stage's mailbox is full nothing more is asked for, so that TCP holds the sender back.
+ * An inbound link from another worker, from its hello to its end. Messages are read one at a time;
+ * while a stage's mailbox is full no more are requested, so TCP applies backpressure to the sender.
  */
 final class InboundLink implements SocketLink.Owner {
     private static final Logger log = LoggerFactory.getLogger(InboundLink.class);
@@ -45,16 +45,16 @@ final class InboundLink implements SocketLink.Owner {
         this.socket = socket;
     }
 
-    /** Asks for the hello. */
-    void begin() {
-        socket.own(this);
+    /** Starts reading and schedules the hello timeout. */
+    void start() {
+        socket.setOwner(this);
         socket.request();
         try {
             var _ =
                     service.scheduler()
                             .schedule(
                                     this::requireHello,
-                                    service.helloMillis(),
+                                    service.helloTimeoutMillis(),
                                     TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
             socket.abort(); // this worker is closing
@@ -70,28 +70,30 @@ final class InboundLink implements SocketLink.Owner {
     @Override
     public void onMessage(byte[] bytes) {
         try {
-            RingMessage message = read(bytes);
-            HiddenCodec agreed = codec;
-            String from = sender;
-            if (agreed == null || from == null) {
-                hello(message);
+            RingMessage message = parse(bytes);
+            HiddenCodec linkCodec = codec;
+            String senderId = sender;
+            if (linkCodec == null || senderId == null) {
+                onHello(message);
                 socket.request();
                 return;
             }
-            List<Delivery> deliveries = service.adapter().read(message, from, agreed);
+            List<Delivery> deliveries = service.adapter().read(message, senderId, linkCodec);
             service.counters().received.increment();
-            borrower = borrowerOf(deliveries);
+            borrower = soleRecipient(deliveries);
             synchronized (this) {
                 undelivered.addAll(deliveries);
             }
             deliver();
         } catch (LinkViolation violation) {
-            refuse(violation.problem());
+            reject(violation.problem());
         }
     }
 
-    /** Garbage reads as an empty message, so that its sender is refused as for any violation. */
-    private static RingMessage read(byte[] bytes) {
+    /**
+     * Malformed bytes parse as an empty message, so the sender is rejected as for any violation.
+     */
+    private static RingMessage parse(byte[] bytes) {
         try {
             return RingMessage.parseFrom(bytes);
         } catch (InvalidProtocolBufferException e) {
@@ -99,13 +101,13 @@ final class InboundLink implements SocketLink.Owner {
         }
     }
 
-    /** The stage that all of a message went to, if it was one token's worth. */
-    private static @Nullable StageInbox borrowerOf(List<Delivery> deliveries) {
-        boolean lone = deliveries.size() == 1 && deliveries.getFirst().message().alone();
-        return lone ? deliveries.getFirst().inbox() : null;
+    /** The stage that received the whole message, if it carried a single token's worth of data. */
+    private static @Nullable StageInbox soleRecipient(List<Delivery> deliveries) {
+        boolean single = deliveries.size() == 1 && deliveries.getFirst().message().isSingleToken();
+        return single ? deliveries.getFirst().inbox() : null;
     }
 
-    private void hello(RingMessage message) throws LinkViolation {
+    private void onHello(RingMessage message) throws LinkViolation {
         if (!message.hasHello()) {
             throw new LinkViolation("A link begins with a hello.");
         }
@@ -115,13 +117,14 @@ final class InboundLink implements SocketLink.Owner {
             throw new LinkViolation(
                     "A worker's id has 1 to %d characters.".formatted(Limits.MAX_WORKER_ID));
         }
-        Optional<Problem> versions = ProtocolVersions.check(hello.getProtocol(), "worker " + id);
-        if (versions.isPresent()) {
-            throw new LinkViolation(versions.get());
+        Optional<Problem> versionProblem =
+                ProtocolVersions.check(hello.getProtocol(), "worker " + id);
+        if (versionProblem.isPresent()) {
+            throw new LinkViolation(versionProblem.get());
         }
-        requireOwn(id);
-        HiddenCodec chosen = choose(hello);
-        if (!service.enter(id, this)) {
+        checkCertificateIdentity(id);
+        HiddenCodec chosen = chooseCodec(hello);
+        if (!service.register(id, this)) {
             throw new LinkViolation(
                     Problem.Kind.OVERLOADED,
                     "Worker %s has as many links as it takes.".formatted(service.workerId()));
@@ -138,19 +141,19 @@ final class InboundLink implements SocketLink.Owner {
                         .build());
     }
 
-    /** Where certificates are shown, a worker speaks for itself only. */
-    private void requireOwn(String id) throws LinkViolation {
-        NodeName shown = socket.peer().orElse(null);
-        if (shown != null && !(shown.role() == Role.WORKER && shown.id().equals(id))) {
+    /** With TLS, the id in the hello must match the peer's certificate. */
+    private void checkCertificateIdentity(String id) throws LinkViolation {
+        NodeName certified = socket.peer().orElse(null);
+        if (certified != null && !(certified.role() == Role.WORKER && certified.id().equals(id))) {
             throw new LinkViolation(
                     Problem.Kind.UNAUTHORIZED,
                     "Whoever says to be worker %s showed the certificate of %s."
-                            .formatted(id, shown));
+                            .formatted(id, certified));
         }
     }
 
     /** An older sender has no fallback, so it gets F16 only if it offers nothing else. */
-    private static HiddenCodec choose(LinkHello hello) throws LinkViolation {
+    private static HiddenCodec chooseCodec(LinkHello hello) throws LinkViolation {
         List<HiddenCodecMessage> offered = hello.getCodecsList();
         if (hello.getF16WithF32Fallback()) {
             return HiddenCodec.F16;
@@ -164,7 +167,7 @@ final class InboundLink implements SocketLink.Owner {
         throw new LinkViolation("None of the codecs offered is known here; offer F32 or F16.");
     }
 
-    /** Hands over what was read; asks for more once all of it is taken. */
+    /** Delivers pending messages and requests more once all are accepted. */
     private void deliver() {
         synchronized (this) {
             while (!ended && !undelivered.isEmpty()) {
@@ -188,7 +191,7 @@ final class InboundLink implements SocketLink.Owner {
                     service.scheduler()
                             .schedule(
                                     this::deliver,
-                                    RingOptions.OFFER_AGAIN_MILLIS,
+                                    RingOptions.MAILBOX_RETRY_MILLIS,
                                     TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
             undelivered.clear(); // this worker is closing
@@ -196,27 +199,27 @@ final class InboundLink implements SocketLink.Owner {
     }
 
     /** Ends the link because the peer broke the protocol. */
-    private void refuse(Problem problem) {
+    private void reject(Problem problem) {
         log.info("Link refused: {}", problem.message());
         service.counters().violations.increment();
         socket.send(LinkReply.newBuilder().setRefused(Wire.toWire(problem)).build());
-        var _ = socket.finish();
+        var _ = socket.closeGracefully();
         end(problem.message());
     }
 
-    /** Whether it is the link of a worker whose certificate counts no more. */
-    boolean isOf(Revocations revocations) {
+    /** True if the peer's certificate has been revoked. */
+    boolean isRevoked(Revocations revocations) {
         return socket.peer().filter(revocations::revoked).isPresent();
     }
 
-    /** The worker's certificate counts no more. */
-    void revoked() {
+    /** Aborts the link because the peer's certificate was revoked. */
+    void closeRevoked() {
         socket.abort();
         end("its certificate is revoked");
     }
 
-    /** A newer link from the same worker takes this one's place. */
-    void replaced() {
+    /** Aborts the link because a newer one from the same worker replaces it. */
+    void closeReplaced() {
         socket.abort();
         end("it dialled anew");
     }
@@ -228,7 +231,7 @@ final class InboundLink implements SocketLink.Owner {
 
     @Override
     public void onViolation(LinkViolation violation) {
-        refuse(violation.problem());
+        reject(violation.problem());
     }
 
     @Override
@@ -237,14 +240,14 @@ final class InboundLink implements SocketLink.Owner {
     }
 
     @Override
-    public @Nullable StageInbox borrower() {
+    public @Nullable StageInbox pollingStage() {
         StageInbox engine = borrower;
-        return engine != null && engine.attentive() ? engine : null;
+        return engine != null && engine.isPolling() ? engine : null;
     }
 
-    /** Ends the link in order, since this worker closes. */
+    /** Ends the link gracefully because this worker is closing. */
     void close() {
-        var _ = socket.finish();
+        var _ = socket.closeGracefully();
         end("this worker closes");
     }
 
@@ -258,7 +261,7 @@ final class InboundLink implements SocketLink.Owner {
         }
         String id = sender;
         if (id != null) {
-            service.leave(id, this, reason);
+            service.onLinkEnded(id, this, reason);
         }
     }
 }

@@ -8,7 +8,7 @@ import java.util.Map;
 import java.util.concurrent.ScheduledExecutorService;
 import org.jspecify.annotations.Nullable;
 
-/** The links that other workers have dialled. */
+/** The links that other workers have opened to this worker. */
 final class InboundLinks {
     private final Time time;
     private final RingOptions options;
@@ -16,7 +16,7 @@ final class InboundLinks {
     private final RingMessageDecoder adapter;
     private final RingCounters counters;
     private final ScheduledExecutorService scheduler;
-    private final PolledLinks lent;
+    private final PolledLinks polledLinks;
     private final Map<String, InboundLink> links = new HashMap<>(); // guarded by itself
 
     InboundLinks(
@@ -25,7 +25,7 @@ final class InboundLinks {
             RingMessageDecoder adapter,
             RingCounters counters,
             ScheduledExecutorService scheduler,
-            PolledLinks lent,
+            PolledLinks polledLinks,
             Time time) {
         this.time = time;
         this.options = options;
@@ -33,18 +33,18 @@ final class InboundLinks {
         this.adapter = adapter;
         this.counters = counters;
         this.scheduler = scheduler;
-        this.lent = lent;
+        this.polledLinks = polledLinks;
     }
 
-    /** The end of a link for a worker that has dialled. */
-    SocketLink link() {
-        SocketLink socket = new SocketLink(options, lent, time);
-        new InboundLink(this, socket).begin();
+    /** Creates the local end of a newly accepted link. */
+    SocketLink newSocketLink() {
+        SocketLink socket = new SocketLink(options, polledLinks, time);
+        new InboundLink(this, socket).start();
         return socket;
     }
 
-    long helloMillis() {
-        return time.stretch(options.dialTimeoutMillis());
+    long helloTimeoutMillis() {
+        return time.stretch(options.connectTimeoutMillis());
     }
 
     String workerId() {
@@ -63,31 +63,37 @@ final class InboundLinks {
         return scheduler;
     }
 
-    /** Takes note of a link; false when there are too many. A worker's older link ends. */
-    boolean enter(String sender, InboundLink link) {
-        @Nullable InboundLink older;
+    /**
+     * Registers a link and closes any previous link from the same worker.
+     *
+     * @return false if the link limit is reached
+     */
+    boolean register(String sender, InboundLink link) {
+        @Nullable InboundLink previous;
         synchronized (links) {
             if (links.size() >= options.maxLinks() && !links.containsKey(sender)) {
                 return false;
             }
-            older = links.put(sender, link);
+            previous = links.put(sender, link);
         }
-        if (older != null) {
-            older.replaced();
+        if (previous != null) {
+            previous.closeReplaced();
         }
         return true;
     }
 
-    /** Ends the links of workers whose certificate counts no more. */
-    void endRevoked(Revocations revocations) {
+    /** Closes the links from workers whose certificate has been revoked. */
+    void closeRevoked(Revocations revocations) {
         List<InboundLink> open;
         synchronized (links) {
             open = List.copyOf(links.values());
         }
-        open.stream().filter(link -> link.isOf(revocations)).forEach(InboundLink::revoked);
+        open.stream()
+                .filter(link -> link.isRevoked(revocations))
+                .forEach(InboundLink::closeRevoked);
     }
 
-    /** Ends all links: this worker is closing. */
+    /** Closes all links on shutdown. */
     void close() {
         List<InboundLink> open;
         synchronized (links) {
@@ -96,12 +102,12 @@ final class InboundLinks {
         open.forEach(InboundLink::close);
     }
 
-    /** A link has ended; the stages hear of it. */
-    void leave(String sender, InboundLink link, String reason) {
+    /** Unregisters an ended link and notifies the stages. */
+    void onLinkEnded(String sender, InboundLink link, String reason) {
         synchronized (links) {
             links.remove(sender, link);
         }
         counters.brokenLinks.increment();
-        directory.peerLost(sender, reason);
+        directory.onPeerLost(sender, reason);
     }
 }

@@ -3,7 +3,7 @@ package coop.sahkar.worker.ring;
 import coop.sahkar.proto.Problem;
 import java.io.Serial;
 
-/** A peer broke the protocol; its link ends. The message says how. */
+/** A peer violated the protocol, which ends its link. The message describes the violation. */
 final class LinkViolation extends Exception {
     @Serial private static final long serialVersionUID = 1L;
 

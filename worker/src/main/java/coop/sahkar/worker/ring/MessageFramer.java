@@ -9,29 +9,29 @@ import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Cuts a link's bytes into messages: four bytes of length, big-endian, then so many bytes. A length
- * of 0 says that the sender lives. Grows with the bytes that came, never with a length that was
- * claimed. Not safe for more than one thread at once.
+ * Splits a link's byte stream into messages, each prefixed with a four-byte big-endian length. A
+ * length of 0 is a keepalive. The buffer grows with the bytes received, never with a claimed
+ * length. Not thread-safe.
  */
 final class MessageFramer {
-    /** Bytes before each message. */
+    /** The size of the length prefix. */
     static final int HEADER_BYTES = Integer.BYTES;
 
-    private static final int USUAL_BYTES = 64 * 1024;
+    private static final int DEFAULT_CAPACITY = 64 * 1024;
 
-    private byte[] bytes = new byte[USUAL_BYTES];
-    private int from;
-    private int to;
+    private byte[] buffer = new byte[DEFAULT_CAPACITY];
+    private int readIndex;
+    private int writeIndex;
 
     /**
-     * Puts a message and its length into {@code into}, which has room for both.
+     * Writes a length-prefixed message into {@code target}, which must be large enough.
      *
-     * @param size bytes of the message
+     * @param size the message's serialized size
      */
-    static void write(MessageLite message, int size, ByteBuffer into) {
-        into.putInt(size);
+    static void write(MessageLite message, int size, ByteBuffer target) {
+        target.putInt(size);
         try {
-            CodedOutputStream coded = CodedOutputStream.newInstance(into);
+            CodedOutputStream coded = CodedOutputStream.newInstance(target);
             message.writeTo(coded);
             coded.flush();
         } catch (IOException e) {
@@ -39,35 +39,37 @@ final class MessageFramer {
         }
     }
 
-    /** Where the next bytes are to be put; {@link #came} says how many were. */
-    ByteBuffer room(int count) {
-        if (from == to && bytes.length > USUAL_BYTES && count <= USUAL_BYTES) {
-            bytes = new byte[USUAL_BYTES];
-            from = 0;
-            to = 0;
+    /** Returns space for the next bytes; call {@link #commit} with the number written. */
+    ByteBuffer reserve(int count) {
+        if (readIndex == writeIndex
+                && buffer.length > DEFAULT_CAPACITY
+                && count <= DEFAULT_CAPACITY) {
+            buffer = new byte[DEFAULT_CAPACITY];
+            readIndex = 0;
+            writeIndex = 0;
         }
-        if (bytes.length - to < count) {
+        if (buffer.length - writeIndex < count) {
             byte[] target =
-                    to - from + count > bytes.length
-                            ? new byte[Math.max(2 * bytes.length, to - from + count)]
-                            : bytes;
-            System.arraycopy(bytes, from, target, 0, to - from);
-            to -= from;
-            from = 0;
-            bytes = target;
+                    writeIndex - readIndex + count > buffer.length
+                            ? new byte[Math.max(2 * buffer.length, writeIndex - readIndex + count)]
+                            : buffer;
+            System.arraycopy(buffer, readIndex, target, 0, writeIndex - readIndex);
+            writeIndex -= readIndex;
+            readIndex = 0;
+            buffer = target;
         }
-        return ByteBuffer.wrap(bytes, to, count);
+        return ByteBuffer.wrap(buffer, writeIndex, count);
     }
 
-    /** So many bytes were put into the room. */
-    void came(int count) {
-        to += count;
+    /** Marks this many reserved bytes as written. */
+    void commit(int count) {
+        writeIndex += count;
     }
 
-    /** The next whole message, or null when more bytes must come first. */
+    /** The next complete message, or null if more bytes are needed. */
     byte @Nullable [] next() throws LinkViolation {
-        while (to - from >= HEADER_BYTES) {
-            int length = ByteBuffer.wrap(bytes, from, HEADER_BYTES).getInt();
+        while (writeIndex - readIndex >= HEADER_BYTES) {
+            int length = ByteBuffer.wrap(buffer, readIndex, HEADER_BYTES).getInt();
             if (length < 0 || length > Limits.MAX_MESSAGE_BYTES) {
                 throw new LinkViolation(
                         "A message of %s bytes was announced; at most %d are allowed."
@@ -75,21 +77,21 @@ final class MessageFramer {
                                         Integer.toUnsignedString(length),
                                         Limits.MAX_MESSAGE_BYTES));
             }
-            if (to - from - HEADER_BYTES < length) {
+            if (writeIndex - readIndex - HEADER_BYTES < length) {
                 return null;
             }
-            int begin = from + HEADER_BYTES;
-            from = begin + length;
+            int begin = readIndex + HEADER_BYTES;
+            readIndex = begin + length;
             if (length > 0) {
-                return Arrays.copyOfRange(bytes, begin, from);
+                return Arrays.copyOfRange(buffer, begin, readIndex);
             }
         }
         return null;
     }
 
-    /** Forgets what has come. */
-    void drop() {
-        from = 0;
-        to = 0;
+    /** Discards all buffered bytes. */
+    void clear() {
+        readIndex = 0;
+        writeIndex = 0;
     }
 }

@@ -32,19 +32,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One dialled link, from the dial to the break; never used again after that. Messages wait in a
- * bounded queue until the peer has welcomed the link, and while the network takes no more.
+ * An outbound link, from connect until it breaks; it is never reused. Messages wait in a bounded
+ * queue until the peer has welcomed the link, and while the socket is not writable.
  */
 final class OutboundLink {
     private static final Logger log = LoggerFactory.getLogger(OutboundLink.class);
 
-    /** Where a link stands. */
+    /** The life cycle of a link. */
     private enum State {
-        /** The peer has not answered the hello yet; messages wait. */
-        DIALLING,
-        /** The peer has welcomed the link and said in which codec frames travel. */
+        /** The peer has not replied to the hello yet; messages are queued. */
+        CONNECTING,
+        /** The peer has welcomed the link and chosen the frame codec. */
         OPEN,
-        /** It is over; nothing is sent any more. */
+        /** The link has failed or was closed; nothing more is sent. */
         BROKEN
     }
 
@@ -54,11 +54,11 @@ final class OutboundLink {
     private final RingCounters counters;
     private final BiConsumer<OutboundLink, String> onBroken;
 
-    // All below: guarded by this.
+    // All fields below are guarded by this.
     private final Queue<AddressedMessage> queue = new ArrayDeque<>();
     private long queuedBytes;
     private CompletableFuture<@Nullable Void> flushed = CompletableFuture.completedFuture(null);
-    private State state = State.DIALLING;
+    private State state = State.CONNECTING;
     private HiddenCodec codec = HiddenCodec.F32;
     private boolean offersF16;
     private boolean welcomed;
@@ -66,7 +66,9 @@ final class OutboundLink {
     private @Nullable SocketLink socket;
 
     /**
-     * @param onBroken told once, with the reason, when the link breaks by itself
+     * Creates an unconnected link.
+     *
+     * @param onBroken called once, with the reason, if the link fails
      */
     OutboundLink(
             PeerAddress peer,
@@ -85,13 +87,13 @@ final class OutboundLink {
         return peer;
     }
 
-    /** In which codec frames travel; F32 until the peer has said. */
+    /** The frame codec; F32 until the peer has chosen one. */
     synchronized HiddenCodec codec() {
         return codec;
     }
 
-    /** Whether messages wait. */
-    synchronized boolean backedUp() {
+    /** True if messages are queued. */
+    synchronized boolean hasBacklog() {
         return !queue.isEmpty();
     }
 
@@ -101,35 +103,35 @@ final class OutboundLink {
     }
 
     /**
-     * Dials and says hello.
+     * Connects and sends the hello.
      *
      * @param codecs the first is preferred; F32 is always offered
-     * @param tls encrypts the link; null in the open
+     * @param tls encrypts the link; null for plaintext
      */
-    void dial(
+    void connect(
             RingEventLoop loop,
-            PolledLinks lent,
+            PolledLinks polledLinks,
             InetSocketAddress address,
             List<HiddenCodec> codecs,
             @Nullable SslContext tls) {
-        SocketLink link = new SocketLink(options, lent, time);
+        SocketLink link = new SocketLink(options, polledLinks, time);
         synchronized (this) {
-            if (state != State.DIALLING) {
+            if (state != State.CONNECTING) {
                 return;
             }
             offersF16 = codecs.getFirst() == HiddenCodec.F16;
         }
-        link.own(new Connection());
-        loop.dial(
+        link.setOwner(new Connection());
+        loop.connect(
                 address,
-                dialTimeoutMillis(),
+                connectTimeoutMillis(),
                 time.stretch(NodeTls.HANDSHAKE_MILLIS),
                 tls,
                 link,
-                failure -> dialled(link, failure));
+                failure -> onConnected(link, failure));
     }
 
-    private void dialled(SocketLink link, @Nullable Throwable failure) {
+    private void onConnected(SocketLink link, @Nullable Throwable failure) {
         if (failure != null) {
             fail(String.valueOf(failure.getMessage()));
             return;
@@ -139,7 +141,7 @@ final class OutboundLink {
                         .setProtocol(ProtocolVersions.ours())
                         .setWorkerId(options.workerId());
         synchronized (this) {
-            if (state != State.DIALLING) {
+            if (state != State.CONNECTING) {
                 link.abort();
                 return;
             }
@@ -152,7 +154,9 @@ final class OutboundLink {
         link.request();
     }
 
-    /** Sends or queues; does nothing on a broken link, whose breaking was told already. */
+    /**
+     * Sends or queues a message; does nothing on a broken link, whose failure was already reported.
+     */
     void send(AddressedMessage message) {
         String overflow;
         synchronized (this) {
@@ -162,12 +166,12 @@ final class OutboundLink {
                     return;
                 }
                 case OPEN -> {
-                    if (queue.isEmpty() && socket != null && socket.ready()) {
+                    if (queue.isEmpty() && socket != null && socket.isWritable()) {
                         write(message);
                         return;
                     }
                 }
-                case DIALLING -> {}
+                case CONNECTING -> {}
             }
             overflow = enqueue(message);
         }
@@ -199,7 +203,7 @@ final class OutboundLink {
     }
 
     private synchronized void drain() {
-        while (state == State.OPEN && !queue.isEmpty() && socket != null && socket.ready()) {
+        while (state == State.OPEN && !queue.isEmpty() && socket != null && socket.isWritable()) {
             AddressedMessage message = queue.remove();
             queuedBytes -= RingMessageEncoder.queuedBytes(message.message());
             write(message);
@@ -209,44 +213,46 @@ final class OutboundLink {
         }
     }
 
-    long dialTimeoutMillis() {
-        return time.stretch(options.dialTimeoutMillis());
+    long connectTimeoutMillis() {
+        return time.stretch(options.connectTimeoutMillis());
     }
 
-    /** Breaks the link if the peer has not welcomed it. */
-    void dialTimedOut() {
+    /** Fails the link if the peer has not welcomed it. */
+    void onConnectTimeout() {
         boolean waiting;
         synchronized (this) {
-            waiting = state == State.DIALLING;
+            waiting = state == State.CONNECTING;
         }
         if (waiting) {
-            fail("it did not answer within %d ms".formatted(dialTimeoutMillis()));
+            fail("it did not answer within %d ms".formatted(connectTimeoutMillis()));
         }
     }
 
-    /** Whether it goes to a worker whose certificate counts no more. */
-    boolean isTo(Revocations revocations) {
+    /** True if the peer's certificate has been revoked. */
+    boolean isRevoked(Revocations revocations) {
         SocketLink link = socket();
         return link != null && link.peer().filter(revocations::revoked).isPresent();
     }
 
-    /** Breaks the link and tells. */
+    /** Breaks the link and notifies the listener. */
     void fail(String reason) {
-        if (end()) {
+        if (markBroken()) {
             counters.brokenLinks.increment();
-            abandon();
+            abortSocket();
             onBroken.accept(this, reason);
         }
     }
 
     /** How long closing waits for the peer; stretched where it could lose a KV cache. */
-    synchronized long closeMillis() {
-        return carriesKv ? time.stretch(RingOptions.CLOSE_MILLIS) : RingOptions.CLOSE_MILLIS;
+    synchronized long closeTimeoutMillis() {
+        return carriesKv
+                ? time.stretch(RingOptions.CLOSE_TIMEOUT_MILLIS)
+                : RingOptions.CLOSE_TIMEOUT_MILLIS;
     }
 
     /**
      * Waits for the queue to empty if the link has carried a KV cache. A leaving worker closes
-     * right after its last transfer, perhaps while the link is still being dialled.
+     * right after its last transfer, possibly while the link is still connecting.
      */
     void flushKv() {
         Future<?> pending;
@@ -257,7 +263,7 @@ final class OutboundLink {
             pending = flushed;
         }
         try {
-            pending.get(closeMillis(), TimeUnit.MILLISECONDS);
+            pending.get(closeTimeoutMillis(), TimeUnit.MILLISECONDS);
         } catch (ExecutionException | TimeoutException e) {
             log.info("The KV cache for {} was not sent in time and will be recomputed", peer);
         } catch (InterruptedException e) {
@@ -265,16 +271,19 @@ final class OutboundLink {
         }
     }
 
-    /** Ends the link in order: what is on its way still arrives. Tells nobody. */
+    /**
+     * Closes the link gracefully, so that data in flight still arrives. Does not notify the
+     * listener.
+     */
     @Nullable ChannelFuture close() {
-        if (!end()) {
+        if (!markBroken()) {
             return null;
         }
         SocketLink link = socket();
-        return link == null ? null : link.finish();
+        return link == null ? null : link.closeGracefully();
     }
 
-    private synchronized boolean end() {
+    private synchronized boolean markBroken() {
         if (state == State.BROKEN) {
             return false;
         }
@@ -285,25 +294,26 @@ final class OutboundLink {
         return true;
     }
 
-    private void abandon() {
-        SocketLink dead = socket();
-        if (dead != null) {
-            dead.abort();
+    private void abortSocket() {
+        SocketLink link = socket();
+        if (link != null) {
+            link.abort();
         }
     }
 
-    private void welcomed(LinkWelcome welcome) {
-        Optional<Problem> versions = ProtocolVersions.check(welcome.getProtocol(), peer.toString());
+    private void onWelcome(LinkWelcome welcome) {
+        Optional<Problem> versionProblem =
+                ProtocolVersions.check(welcome.getProtocol(), peer.toString());
         Optional<HiddenCodec> chosen = Wire.fromWire(welcome.getCodec());
-        if (versions.isPresent()) {
-            fail(versions.get().message());
+        if (versionProblem.isPresent()) {
+            fail(versionProblem.get().message());
         } else if (!welcome.getWorkerId().equals(peer.workerId())) {
-            fail("another worker answers there: " + shortened(welcome.getWorkerId()));
+            fail("another worker answers there: " + truncate(welcome.getWorkerId()));
         } else if (chosen.isEmpty() || (chosen.get() == HiddenCodec.F16 && !offersF16)) {
             fail("it chose a codec that was not offered");
         } else {
             synchronized (this) {
-                if (state != State.DIALLING) {
+                if (state != State.CONNECTING) {
                     return;
                 }
                 state = State.OPEN;
@@ -314,11 +324,11 @@ final class OutboundLink {
         }
     }
 
-    private static String shortened(String text) {
+    private static String truncate(String text) {
         return text.substring(0, Math.min(text.length(), 64));
     }
 
-    /** What happens on the connection. */
+    /** Handles the socket's events. */
     private final class Connection implements SocketLink.Owner {
         @Override
         public void onMessage(byte[] bytes) {
@@ -329,7 +339,7 @@ final class OutboundLink {
                 reply = LinkReply.getDefaultInstance();
             }
             switch (reply.getMessageCase()) {
-                case WELCOME -> welcomed(reply.getWelcome());
+                case WELCOME -> onWelcome(reply.getWelcome());
                 case REFUSED -> fail("it refused the link: " + reply.getRefused().getMessage());
                 case MESSAGE_NOT_SET -> fail("it answered in a way not known here");
             }
@@ -355,8 +365,8 @@ final class OutboundLink {
         }
 
         @Override
-        public @Nullable StageInbox borrower() {
-            return null; // nothing but the welcome is read here
+        public @Nullable StageInbox pollingStage() {
+            return null; // only the welcome is read on this side
         }
     }
 

@@ -30,10 +30,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The links this worker dials, one for each peer, made on demand. A peer that was lost is dialled
- * again by the next send, but not before a wait that doubles with each failure, so that a dead peer
- * costs little; sends within the wait are lost, and told as such. Only the word that a session is
- * over is said again later ({@link RecentCloses}), since nobody else frees what it holds there.
+ * This worker's outbound links, one per peer, created on demand.
+ *
+ * <p>The next send to a lost peer reconnects, subject to exponential backoff so that a dead peer
+ * costs little. Messages sent during the backoff are dropped and the peer is reported as lost. Only
+ * session close messages are resent later ({@link RecentCloses}), because nothing else frees the
+ * session's resources on the peer.
  */
 final class OutboundLinks implements Links {
     private static final Logger log = LoggerFactory.getLogger(OutboundLinks.class);
@@ -46,32 +48,34 @@ final class OutboundLinks implements Links {
     private final RingEventLoop loop;
     private final RelayConnector relay;
     private final Transport transport;
-    private final PolledLinks lent;
-    private final CpuCacheWarmer warmPath;
+    private final PolledLinks polledLinks;
+    private final CpuCacheWarmer cacheWarmer;
     private final Map<PeerAddress, Peer> peers = new HashMap<>(); // guarded by itself
-    private volatile @Nullable InetSocketAddress self;
+    private volatile @Nullable InetSocketAddress localAddress;
     private boolean closed; // guarded by peers
 
-    /** A peer's link, and how dialling it went. */
+    /** The link to one peer and its reconnect state. */
     private static final class Peer {
         @Nullable OutboundLink link;
         int failures;
-        long notBeforeNanos;
+        long retryAtNanos;
         String lastReason = "";
-        final RecentCloses closes = new RecentCloses();
-        boolean sayingAgain;
+        final RecentCloses pendingCloses = new RecentCloses();
+        boolean resendScheduled;
 
-        /** Whether the link was dialled ahead and nothing was sent to the peer since. */
-        boolean ahead;
+        /** True if the link was opened in advance and nothing has been sent to the peer since. */
+        boolean preconnected;
 
-        boolean waits() {
-            return ahead && link != null;
+        boolean isUnused() {
+            return preconnected && link != null;
         }
     }
 
     /**
-     * @param relay the way to workers that can't be dialled
-     * @param transport whether links are encrypted
+     * Creates the link table without connecting.
+     *
+     * @param relay the path to workers that do not accept inbound connections
+     * @param transport determines whether links use TLS
      */
     OutboundLinks(
             RingOptions options,
@@ -80,7 +84,7 @@ final class OutboundLinks implements Links {
             ScheduledExecutorService scheduler,
             Time time,
             RingEventLoop loop,
-            PolledLinks lent,
+            PolledLinks polledLinks,
             RelayConnector relay,
             Transport transport) {
         this.options = options;
@@ -93,128 +97,135 @@ final class OutboundLinks implements Links {
         this.transport = transport;
         transport
                 .tls()
-                .ifPresent(tls -> tls.revocations().onChange(() -> endRevoked(tls.revocations())));
-        this.lent = lent;
-        this.warmPath = new CpuCacheWarmer(scheduler, time::nanoTime);
+                .ifPresent(
+                        tls -> tls.revocations().onChange(() -> closeRevoked(tls.revocations())));
+        this.polledLinks = polledLinks;
+        this.cacheWarmer = new CpuCacheWarmer(scheduler, time::nanoTime);
     }
 
-    /** Where this worker reaches itself, if it is several stages of a route. */
-    void listensAt(InetSocketAddress address) {
-        self = address;
+    /**
+     * Sets the address at which this worker connects to itself if it runs several stages of a
+     * route.
+     */
+    void setLocalAddress(InetSocketAddress address) {
+        localAddress = address;
     }
 
     @Override
     public void send(RouteStage to, StageMessage message) {
         if (message instanceof StageMessage.Close close) {
-            directory.left(close.session(), close.epoch(), to.span().first());
+            directory.onCloseSent(close.session(), close.epoch(), to.span().first());
         }
-        AddressedMessage letter = new AddressedMessage(message, to.span().first());
+        AddressedMessage addressed = new AddressedMessage(message, to.span().first());
         PeerAddress address = PeerAddress.of(to);
         OutboundLink link = null;
         String reason = "";
-        boolean dial = false;
+        boolean needsConnect = false;
         synchronized (peers) {
             if (closed) {
                 return;
             }
-            Peer peer = peer(address);
+            Peer peer = getOrCreatePeer(address);
             if (peer != null) {
-                peer.ahead = false;
+                peer.preconnected = false;
             }
             if (peer == null) {
                 reason = "this worker has as many links as it may";
             } else if (peer.link != null) {
                 link = peer.link;
-            } else if (time.nanoTime() - peer.notBeforeNanos < 0) {
+            } else if (time.nanoTime() - peer.retryAtNanos < 0) {
                 reason = "it was lost a moment ago (" + peer.lastReason + ")";
             } else {
-                link = begin(address, peer);
-                dial = true;
+                link = createLink(address, peer);
+                needsConnect = true;
             }
             if (peer != null && message instanceof StageMessage.Close) {
-                peer.closes.said(letter, time.nanoTime());
+                peer.pendingCloses.add(addressed, time.nanoTime());
                 if (link == null) {
-                    sayAgain(address, peer);
+                    scheduleCloseResend(address, peer);
                 }
             }
         }
         if (link == null) {
-            directory.peerLost(address.workerId(), reason);
+            directory.onPeerLost(address.workerId(), reason);
             return;
         }
-        link.send(letter);
-        if (dial) {
-            dialOnScheduler(link);
+        link.send(addressed);
+        if (needsConnect) {
+            connectAsync(link);
         }
     }
 
     @Override
     public HiddenCodec codec(RouteStage to) {
-        OutboundLink link = known(to);
+        OutboundLink link = existingLink(to);
         return link == null ? HiddenCodec.F32 : link.codec();
     }
 
     @Override
-    public boolean backedUp(RouteStage to) {
-        OutboundLink link = known(to);
-        return link != null && link.backedUp();
+    public boolean isCongested(RouteStage to) {
+        OutboundLink link = existingLink(to);
+        return link != null && link.hasBacklog();
     }
 
-    private @Nullable OutboundLink known(RouteStage to) {
+    private @Nullable OutboundLink existingLink(RouteStage to) {
         synchronized (peers) {
             Peer peer = peers.get(PeerAddress.of(to));
             return peer == null ? null : peer.link;
         }
     }
 
-    /** Dials a peer that something may soon be sent to, unless a relay is needed. */
-    void dialAhead(PeerAddress address) {
+    /** Connects in advance to a peer that may soon be needed, unless that requires a relay. */
+    void preconnect(PeerAddress address) {
         if (RelayEndpoint.relayed(address.endpoint())) {
-            return; // a relay asks for the ticket of a session
+            return; // a relay requires a session ticket
         }
         OutboundLink link;
         synchronized (peers) {
-            long ahead = peers.values().stream().filter(Peer::waits).count();
-            Peer peer = closed || ahead >= RingOptions.MAX_LINKS_AHEAD ? null : peer(address);
-            if (peer == null || peer.link != null || time.nanoTime() - peer.notBeforeNanos < 0) {
+            long unusedLinks = peers.values().stream().filter(Peer::isUnused).count();
+            Peer peer =
+                    closed || unusedLinks >= RingOptions.MAX_PRECONNECTED_LINKS
+                            ? null
+                            : getOrCreatePeer(address);
+            if (peer == null || peer.link != null || time.nanoTime() - peer.retryAtNanos < 0) {
                 return;
             }
-            link = begin(address, peer);
-            peer.ahead = true;
+            link = createLink(address, peer);
+            peer.preconnected = true;
         }
-        dialOnScheduler(link);
+        connectAsync(link);
     }
 
-    /** Dials a peer again that may not have heard which sessions are over. */
-    private void dialOwing(PeerAddress address) {
+    /** Reconnects to a peer that may have missed close messages. */
+    private void reconnectToResendCloses(PeerAddress address) {
         OutboundLink link;
         synchronized (peers) {
             Peer peer = closed ? null : peers.get(address);
             if (peer == null) {
                 return;
             }
-            peer.sayingAgain = false;
-            if (peer.link != null || peer.closes.due(time.nanoTime()).isEmpty()) {
+            peer.resendScheduled = false;
+            if (peer.link != null || peer.pendingCloses.toResend(time.nanoTime()).isEmpty()) {
                 return;
             }
-            link = begin(address, peer);
-            peer.ahead = true;
+            link = createLink(address, peer);
+            peer.preconnected = true;
         }
-        dialOnScheduler(link);
+        connectAsync(link);
     }
 
-    /** A new link, on which the peer is first told what it may not have heard. */
-    private OutboundLink begin(PeerAddress address, Peer peer) {
-        OutboundLink link = new OutboundLink(address, options, counters, this::broken, time);
+    /** Creates a link and queues the close messages that the peer may have missed. */
+    private OutboundLink createLink(PeerAddress address, Peer peer) {
+        OutboundLink link = new OutboundLink(address, options, counters, this::onBroken, time);
         peer.link = link;
-        peer.closes.due(time.nanoTime()).forEach(link::send);
+        peer.pendingCloses.toResend(time.nanoTime()).forEach(link::send);
         return link;
     }
 
-    private @Nullable Peer peer(PeerAddress address) {
-        Peer known = peers.get(address);
-        if (known != null) {
-            return known;
+    private @Nullable Peer getOrCreatePeer(PeerAddress address) {
+        Peer existing = peers.get(address);
+        if (existing != null) {
+            return existing;
         }
         if (peers.size() >= options.maxLinks()) {
             peers.values().removeIf(peer -> peer.link == null);
@@ -222,33 +233,35 @@ final class OutboundLinks implements Links {
         if (peers.size() >= options.maxLinks()) {
             return null;
         }
-        Peer fresh = new Peer();
-        fresh.notBeforeNanos = time.nanoTime();
-        peers.put(address, fresh);
-        return fresh;
+        Peer created = new Peer();
+        created.retryAtNanos = time.nanoTime();
+        peers.put(address, created);
+        return created;
     }
 
-    // Dialling may load classes and look names up: not on the engine's thread.
-    private void dialOnScheduler(OutboundLink link) {
+    // Connecting may load classes and resolve names, so it must not run on the engine thread.
+    private void connectAsync(OutboundLink link) {
         try {
-            scheduler.execute(() -> dial(link));
+            scheduler.execute(() -> connect(link));
             var _ =
                     scheduler.schedule(
-                            link::dialTimedOut, link.dialTimeoutMillis(), TimeUnit.MILLISECONDS);
+                            link::onConnectTimeout,
+                            link.connectTimeoutMillis(),
+                            TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
             link.fail("this worker is closing");
         }
     }
 
-    private void dial(OutboundLink link) {
-        InetSocketAddress own = self;
-        if (own != null && link.peer().workerId().equals(options.workerId())) {
-            // Wherever others reach this worker, it may not reach itself there.
-            link.dial(loop, lent, own, options.loopbackCodecs(), tls(link));
+    private void connect(OutboundLink link) {
+        InetSocketAddress local = localAddress;
+        if (local != null && link.peer().workerId().equals(options.workerId())) {
+            // The advertised address may not be reachable from this machine.
+            link.connect(loop, polledLinks, local, options.loopbackCodecs(), sslContext(link));
             return;
         }
         if (RelayEndpoint.relayed(link.peer().endpoint())) {
-            dialThroughRelay(link);
+            connectThroughRelay(link);
             return;
         }
         InetSocketAddress address = link.peer().socketAddress().orElse(null);
@@ -256,51 +269,58 @@ final class OutboundLinks implements Links {
             link.fail("its endpoint is not of the form host:port");
             return;
         }
-        InetAddress found;
+        InetAddress resolved;
         try {
-            found = InetAddress.getByName(address.getHostString());
+            resolved = InetAddress.getByName(address.getHostString());
         } catch (UnknownHostException e) {
             link.fail("its host name is unknown: " + address.getHostString());
             return;
         }
         List<HiddenCodec> codecs =
-                found.isLoopbackAddress() ? options.loopbackCodecs() : options.remoteCodecs();
-        link.dial(loop, lent, new InetSocketAddress(found, address.getPort()), codecs, tls(link));
+                resolved.isLoopbackAddress() ? options.loopbackCodecs() : options.remoteCodecs();
+        link.connect(
+                loop,
+                polledLinks,
+                new InetSocketAddress(resolved, address.getPort()),
+                codecs,
+                sslContext(link));
     }
 
-    /** Only the worker that is meant may answer. */
-    private @Nullable SslContext tls(OutboundLink link) {
+    /** Returns a TLS context that accepts only the expected worker; null for plaintext. */
+    private @Nullable SslContext sslContext(OutboundLink link) {
         PeerRule expected = PeerRule.worker(link.peer().workerId());
         return transport.tls().map(tls -> tls.dialling(expected)).orElse(null);
     }
 
-    /** Ends the links to workers whose certificate counts no more. */
-    private void endRevoked(Revocations revocations) {
+    /** Closes the links to workers whose certificate has been revoked. */
+    private void closeRevoked(Revocations revocations) {
         List<OutboundLink> open = new ArrayList<>();
         synchronized (peers) {
-            peers.values().stream().map(peer -> peer.link).forEach(link -> addIfAny(open, link));
+            peers.values().stream()
+                    .map(peer -> peer.link)
+                    .forEach(link -> addIfNotNull(open, link));
         }
         open.stream()
-                .filter(link -> link.isTo(revocations))
+                .filter(link -> link.isRevoked(revocations))
                 .forEach(link -> link.fail("its certificate is revoked"));
     }
 
-    private void dialThroughRelay(OutboundLink link) {
+    private void connectThroughRelay(OutboundLink link) {
         String worker = link.peer().workerId();
         RelayEndpoint endpoint = RelayEndpoint.read(link.peer().endpoint()).orElse(null);
-        SealedTicket ticket = directory.ticketNaming(worker);
+        SealedTicket ticket = directory.findTicketFor(worker);
         if (endpoint == null || !endpoint.workerId().equals(worker)) {
             link.fail("its endpoint is not of the form relay://host:port/" + worker);
         } else if (ticket == null) {
             link.fail("no session here names it, so that a relay would not connect it");
         } else {
             try {
-                link.dial(
+                link.connect(
                         loop,
-                        lent,
+                        polledLinks,
                         relay.open(endpoint, ticket),
                         options.remoteCodecs(),
-                        tls(link));
+                        sslContext(link));
             } catch (IOException e) {
                 link.fail(String.valueOf(e.getMessage()));
             }
@@ -309,49 +329,56 @@ final class OutboundLinks implements Links {
 
     @Override
     public boolean poll(StageInbox engine) {
-        return lent.poll(engine);
+        return polledLinks.poll(engine);
     }
 
     @Override
-    public void rest(StageInbox engine) {
-        lent.takeBack(engine);
+    public void stopPolling(StageInbox engine) {
+        polledLinks.release(engine);
     }
 
     @Override
-    public void rehearse() {
-        warmPath.pass();
+    public void warmCpuCaches() {
+        cacheWarmer.warm();
     }
 
-    private void broken(OutboundLink link, String reason) {
+    private void onBroken(OutboundLink link, String reason) {
         log.info("Lost {}: {}", link.peer(), reason);
         boolean unused = false;
         synchronized (peers) {
             Peer peer = peers.get(link.peer());
             if (peer != null && peer.link == link) {
-                unused = peer.ahead && !link.wasOpen();
+                unused = peer.preconnected && !link.wasOpen();
                 peer.link = null;
                 peer.failures = link.wasOpen() ? 1 : peer.failures + 1;
-                peer.notBeforeNanos = time.nanoTime() + backoffNanos(peer.failures);
+                peer.retryAtNanos = time.nanoTime() + backoffNanos(peer.failures);
                 peer.lastReason = reason;
-                sayAgain(link.peer(), peer);
+                scheduleCloseResend(link.peer(), peer);
             }
         }
         if (!unused) {
-            directory.peerLost(link.peer().workerId(), reason);
+            directory.onPeerLost(link.peer().workerId(), reason);
         }
     }
 
-    /** Has a lost peer dialled again if it may not have heard which sessions are over. */
-    private void sayAgain(PeerAddress address, Peer peer) {
+    /** Schedules a reconnect to a lost peer if it may have missed close messages. */
+    private void scheduleCloseResend(PeerAddress address, Peer peer) {
         long now = time.nanoTime();
         boolean relayed = RelayEndpoint.relayed(address.endpoint());
-        if (closed || relayed || peer.sayingAgain || peer.closes.due(now).isEmpty()) {
+        if (closed
+                || relayed
+                || peer.resendScheduled
+                || peer.pendingCloses.toResend(now).isEmpty()) {
             return;
         }
-        peer.sayingAgain = true;
-        long waitNanos = Math.max(0, peer.notBeforeNanos - now);
+        peer.resendScheduled = true;
+        long waitNanos = Math.max(0, peer.retryAtNanos - now);
         try {
-            var _ = scheduler.schedule(() -> dialOwing(address), waitNanos, TimeUnit.NANOSECONDS);
+            var _ =
+                    scheduler.schedule(
+                            () -> reconnectToResendCloses(address),
+                            waitNanos,
+                            TimeUnit.NANOSECONDS);
         } catch (RejectedExecutionException e) {
             log.debug("This worker is closing; {} is told nothing more", address);
         }
@@ -362,12 +389,14 @@ final class OutboundLinks implements Links {
         return TimeUnit.MILLISECONDS.toNanos(Math.min(doubled, RingOptions.MAX_BACKOFF_MILLIS));
     }
 
-    /** Ends all links in order; nothing is sent any more. */
+    /** Closes all links gracefully. Later sends are ignored. */
     void close() {
         List<OutboundLink> open = new ArrayList<>();
         synchronized (peers) {
             closed = true;
-            peers.values().stream().map(peer -> peer.link).forEach(link -> addIfAny(open, link));
+            peers.values().stream()
+                    .map(peer -> peer.link)
+                    .forEach(link -> addIfNotNull(open, link));
             peers.clear();
         }
         open.forEach(OutboundLink::flushKv);
@@ -375,19 +404,19 @@ final class OutboundLinks implements Links {
         for (OutboundLink link : open) {
             ChannelFuture channel = link.close();
             if (channel != null) {
-                closing.put(channel, link.closeMillis());
+                closing.put(channel, link.closeTimeoutMillis());
             }
         }
-        closing.forEach(OutboundLinks::await);
+        closing.forEach(OutboundLinks::awaitClosed);
     }
 
-    private static void addIfAny(List<OutboundLink> links, @Nullable OutboundLink link) {
+    private static void addIfNotNull(List<OutboundLink> links, @Nullable OutboundLink link) {
         if (link != null) {
             links.add(link);
         }
     }
 
-    private static void await(ChannelFuture closed, long millis) {
+    private static void awaitClosed(ChannelFuture closed, long millis) {
         try {
             if (!closed.await(millis, TimeUnit.MILLISECONDS)) {
                 var _ = closed.channel().close();

@@ -7,9 +7,9 @@ import java.net.URISyntaxException;
 import java.util.Optional;
 
 /**
- * Whom a link goes to. A worker that came back on another port is another peer.
+ * The target of a link. A worker that restarted on another port is a different peer.
  *
- * @param endpoint {@code host:port}, or that of a relay
+ * @param endpoint {@code host:port}, or a relay endpoint
  */
 record PeerAddress(String workerId, String endpoint) {
     static PeerAddress of(RouteStage stage) {
@@ -34,7 +34,7 @@ record PeerAddress(String workerId, String endpoint) {
         return host.startsWith("[") ? host.substring(1, host.length() - 1) : host;
     }
 
-    /** As sentences name it. */
+    /** The peer's name for messages. */
     @Override
     public String toString() {
         return "worker " + workerId + " at " + endpoint;

@@ -3,7 +3,10 @@ package coop.sahkar.worker.ring;
 import coop.sahkar.worker.engine.StageInbox;
 import java.util.concurrent.CopyOnWriteArrayList;
 
-/** The links whose reading is lent to an engine; few, since each serves a session that is alone. */
+/**
+ * The links that an engine thread polls directly, instead of the event loop. There are few, because
+ * each serves an engine's only session.
+ */
 final class PolledLinks {
     private final CopyOnWriteArrayList<SocketLink> links = new CopyOnWriteArrayList<>();
 
@@ -15,22 +18,22 @@ final class PolledLinks {
         links.remove(link);
     }
 
-    /** Reads what has come for an engine; true if something has. */
+    /** Reads pending data on an engine's links; true if there was any. */
     boolean poll(StageInbox engine) {
-        boolean came = false;
+        boolean received = false;
         for (SocketLink link : links) {
-            if (link.lentTo(engine)) {
-                came |= link.poll();
+            if (link.isPolledBy(engine)) {
+                received |= link.poll();
             }
         }
-        return came;
+        return received;
     }
 
-    /** The engine looks no longer. */
-    void takeBack(StageInbox engine) {
+    /** Returns an engine's links to the event loop when it stops polling. */
+    void release(StageInbox engine) {
         for (SocketLink link : links) {
-            if (link.lentTo(engine)) {
-                link.takeBack();
+            if (link.isPolledBy(engine)) {
+                link.stopPolling();
             }
         }
     }

@@ -18,22 +18,27 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tells links from gRPC's connections by their first bytes, so that both come in at one port. It
- * stands where gRPC agrees on a protocol; encryption stands before it ({@link TlsHandshakes}).
+ * Distinguishes ring links from gRPC connections by their first bytes, so that both share one port.
+ * It acts as gRPC's protocol negotiator; TLS ({@link TlsHandshakes}) comes before it.
  */
 final class ProtocolSniffer implements InternalProtocolNegotiator.ProtocolNegotiator {
     private final InternalProtocolNegotiator.ProtocolNegotiator grpc =
             InternalProtocolNegotiators.serverPlaintext();
-    private final Supplier<SocketLink> links;
+    private final Supplier<SocketLink> linkFactory;
     private final @Nullable TlsHandshakes handshakes;
 
     /**
-     * @param links makes the end of a link for a worker that has dialled
-     * @param transport whether the bytes are encrypted
+     * Creates the negotiator.
+     *
+     * @param linkFactory creates the handler for an inbound ring link
+     * @param transport determines whether TLS is used
      */
     ProtocolSniffer(
-            Supplier<SocketLink> links, Transport transport, RingCounters counters, Time time) {
-        this.links = links;
+            Supplier<SocketLink> linkFactory,
+            Transport transport,
+            RingCounters counters,
+            Time time) {
+        this.linkFactory = linkFactory;
         this.handshakes =
                 transport
                         .tls()
@@ -54,7 +59,7 @@ final class ProtocolSniffer implements InternalProtocolNegotiator.ProtocolNegoti
     public ChannelHandler newHandler(GrpcHttp2ConnectionHandler handler) {
         return handshakes == null
                 ? new PrefaceReader(handler, null)
-                : handshakes.before(event -> new PrefaceReader(handler, event));
+                : handshakes.newHandler(event -> new PrefaceReader(handler, event));
     }
 
     @Override
@@ -64,60 +69,65 @@ final class ProtocolSniffer implements InternalProtocolNegotiator.ProtocolNegoti
 
     private final class PrefaceReader extends ChannelInboundHandlerAdapter {
         private final GrpcHttp2ConnectionHandler handler;
-        private ByteBuf seen = Unpooled.EMPTY_BUFFER;
+        private ByteBuf buffered = Unpooled.EMPTY_BUFFER;
         private @Nullable Object event;
 
         /**
-         * @param event gRPC's own beginning, where that has come already
+         * Creates the handler.
+         *
+         * @param event gRPC's negotiation event, if it has already fired
          */
         PrefaceReader(GrpcHttp2ConnectionHandler handler, @Nullable Object event) {
             this.handler = handler;
             this.event = event;
         }
 
-        /** Only gRPC's own beginning comes here; it is told to gRPC when it is its turn. */
+        /**
+         * Holds back gRPC's negotiation event, the only one fired here, until the protocol is
+         * known.
+         */
         @Override
-        public void userEventTriggered(ChannelHandlerContext ctx, Object beginning) {
-            event = beginning;
+        public void userEventTriggered(ChannelHandlerContext ctx, Object negotiationEvent) {
+            event = negotiationEvent;
         }
 
         @Override
         public void channelRead(ChannelHandlerContext ctx, Object message) {
-            seen = Unpooled.wrappedBuffer(seen, (ByteBuf) message);
-            int compared = Math.min(seen.readableBytes(), SocketLink.PREFACE.length);
+            buffered = Unpooled.wrappedBuffer(buffered, (ByteBuf) message);
+            int compared = Math.min(buffered.readableBytes(), SocketLink.PREFACE.length);
             for (int i = 0; i < compared; i++) {
-                if (seen.getByte(seen.readerIndex() + i) != SocketLink.PREFACE[i]) {
-                    become(ctx, grpc.newHandler(handler));
+                if (buffered.getByte(buffered.readerIndex() + i) != SocketLink.PREFACE[i]) {
+                    switchTo(ctx, grpc.newHandler(handler));
                     return;
                 }
             }
             if (compared == SocketLink.PREFACE.length) {
-                seen.skipBytes(compared);
+                buffered.skipBytes(compared);
                 ChannelPipeline pipeline = ctx.pipeline();
                 while (pipeline.last() != this) {
                     pipeline.removeLast();
                 }
-                become(ctx, links.get());
+                switchTo(ctx, linkFactory.get());
             }
         }
 
-        private void become(ChannelHandlerContext ctx, ChannelHandler next) {
-            ByteBuf rest = seen;
-            seen = Unpooled.EMPTY_BUFFER;
+        private void switchTo(ChannelHandlerContext ctx, ChannelHandler next) {
+            ByteBuf pending = buffered;
+            buffered = Unpooled.EMPTY_BUFFER;
             ChannelPipeline pipeline = ctx.pipeline();
             pipeline.addAfter(ctx.name(), null, next);
             if (event != null) {
                 ctx.fireUserEventTriggered(event);
             }
-            ctx.fireChannelRead(rest);
+            ctx.fireChannelRead(pending);
             ctx.fireChannelReadComplete();
             pipeline.remove(this);
         }
 
         @Override
         public void channelInactive(ChannelHandlerContext ctx) throws Exception {
-            seen.release();
-            seen = Unpooled.EMPTY_BUFFER;
+            buffered.release();
+            buffered = Unpooled.EMPTY_BUFFER;
             super.channelInactive(ctx);
         }
     }

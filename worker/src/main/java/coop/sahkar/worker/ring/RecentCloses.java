@@ -4,31 +4,31 @@ import java.util.ArrayDeque;
 import java.util.List;
 
 /**
- * The sessions that a peer was lately told are over. A link may break with the word on its way, or
- * be broken when it is said; so each is said again on the peer's next link, until the peer would
- * have closed the session by itself. Hearing it twice does no harm.
+ * The session close messages recently sent to a peer. A link may break with one in flight, or be
+ * down when it is sent, so each is resent on the peer's next link until the peer would have expired
+ * the session itself. Duplicates are harmless.
  */
 public final class RecentCloses {
-    private record SentClose(AddressedMessage close, long saidNanos) {}
+    private record SentClose(AddressedMessage close, long sentNanos) {}
 
-    private final ArrayDeque<SentClose> oldestFirst = new ArrayDeque<>();
+    private final ArrayDeque<SentClose> closes = new ArrayDeque<>();
 
-    /** A session is over. */
-    public void said(AddressedMessage close, long nowNanos) {
+    /** Records a close message. */
+    public void add(AddressedMessage close, long nowNanos) {
         expire(nowNanos);
-        if (oldestFirst.size() == RingOptions.MAX_OWED_CLOSES) {
-            oldestFirst.removeFirst();
+        if (closes.size() == RingOptions.MAX_PENDING_CLOSES) {
+            closes.removeFirst();
         }
-        oldestFirst.addLast(new SentClose(close, nowNanos));
+        closes.addLast(new SentClose(close, nowNanos));
     }
 
-    /** What to say on a new link, in order. */
-    public List<AddressedMessage> due(long nowNanos) {
+    /** The close messages to resend on a new link, oldest first. */
+    public List<AddressedMessage> toResend(long nowNanos) {
         expire(nowNanos);
-        return oldestFirst.stream().map(SentClose::close).toList();
+        return closes.stream().map(SentClose::close).toList();
     }
 
     private void expire(long nowNanos) {
-        oldestFirst.removeIf(owed -> nowNanos - owed.saidNanos >= RingOptions.OWED_CLOSE_NANOS);
+        closes.removeIf(sent -> nowNanos - sent.sentNanos >= RingOptions.PENDING_CLOSE_TTL_NANOS);
     }
 }

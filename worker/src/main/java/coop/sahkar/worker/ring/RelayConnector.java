@@ -5,15 +5,15 @@ import coop.sahkar.proto.SealedTicket;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 
-/** The way to workers that are reached through a coordinator. */
+/** Opens connections to workers that are reachable only through a coordinator's relay. */
 @FunctionalInterface
 public interface RelayConnector {
     /**
-     * Prepares one connection to a worker; without waiting for anything.
+     * Prepares one connection to a worker, without blocking.
      *
-     * @param ticket of a session whose route names that worker and this one
-     * @return where to dial it; the address takes one connection
-     * @throws IOException in a sentence, if there is no way
+     * @param ticket for a session whose route includes both that worker and this one
+     * @return the address to connect to; it accepts one connection
+     * @throws IOException with a user-facing message, if no relay is available
      */
-    InetSocketAddress open(RelayEndpoint to, SealedTicket ticket) throws IOException;
+    InetSocketAddress open(RelayEndpoint target, SealedTicket ticket) throws IOException;
 }

@@ -16,7 +16,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** This worker's place in the ring: links out, links in, and the sessions that use them. */
+/**
+ * This worker's part of the ring: its outbound and inbound links, and the sessions that use them.
+ */
 public final class Ring implements AutoCloseable {
     private final Time time;
     private final RingOptions options;
@@ -24,16 +26,18 @@ public final class Ring implements AutoCloseable {
     private final RingCounters counters = new RingCounters();
     private final SessionDirectory directory;
     private final RingEventLoop loop = new RingEventLoop();
-    private final PolledLinks lent = new PolledLinks();
+    private final PolledLinks polledLinks = new PolledLinks();
     private final OutboundLinks links;
     private final ScheduledExecutorService scheduler;
     private final InboundLinks service;
     private @Nullable RingServer server;
 
     /**
-     * @param keys public key of a ticket's key id, or null when it is not known
-     * @param relay the way to workers that can't be dialled
-     * @param transport how links are made
+     * Creates the ring without listening yet.
+     *
+     * @param keys maps a ticket's key id to its public key, or to null if it is unknown
+     * @param relay connects to workers that cannot accept inbound connections
+     * @param transport TLS or plaintext for links
      * @param time the clock of all link timeouts, and of the expiry of tickets and idle sessions
      */
     public Ring(
@@ -49,7 +53,14 @@ public final class Ring implements AutoCloseable {
         this.scheduler = time.newScheduler("ring-timer");
         this.links =
                 new OutboundLinks(
-                        options, directory, counters, scheduler, time, loop, lent, relay,
+                        options,
+                        directory,
+                        counters,
+                        scheduler,
+                        time,
+                        loop,
+                        polledLinks,
+                        relay,
                         transport);
         this.service =
                 new InboundLinks(
@@ -58,64 +69,71 @@ public final class Ring implements AutoCloseable {
                         new RingMessageDecoder(options.workerId(), directory, links, counters),
                         counters,
                         scheduler,
-                        lent,
+                        polledLinks,
                         time);
-        transport.tls().ifPresent(tls -> watch(tls.revocations()));
+        transport.tls().ifPresent(tls -> closeLinksOnRevocation(tls.revocations()));
     }
 
-    private void watch(Revocations revocations) {
-        revocations.onChange(() -> service.endRevoked(revocations));
+    private void closeLinksOnRevocation(Revocations revocations) {
+        revocations.onChange(() -> service.closeRevoked(revocations));
     }
 
     /**
      * Listens for other workers.
      *
-     * @param bind where; port 0 picks a free one
-     * @param others further services to host on the same port
+     * @param bind the local address; port 0 picks a free one
+     * @param extraServices additional services to host on the same port
      */
-    public RingServer listen(InetSocketAddress bind, List<BindableService> others)
+    public RingServer listen(InetSocketAddress bind, List<BindableService> extraServices)
             throws IOException {
         RingServer started =
                 RingServer.start(
-                        options, loop, service::link, bind, others, transport, counters, time);
+                        options,
+                        loop,
+                        service::newSocketLink,
+                        bind,
+                        extraServices,
+                        transport,
+                        counters,
+                        time);
         server = started;
-        InetAddress own = bind.getAddress();
-        boolean anywhere = own == null || own.isAnyLocalAddress();
-        links.listensAt(
+        InetAddress bindAddress = bind.getAddress();
+        boolean wildcard = bindAddress == null || bindAddress.isAnyLocalAddress();
+        links.setLocalAddress(
                 new InetSocketAddress(
-                        anywhere ? InetAddress.getLoopbackAddress() : own, started.port()));
+                        wildcard ? InetAddress.getLoopbackAddress() : bindAddress, started.port()));
         var _ =
                 scheduler.scheduleWithFixedDelay(
-                        directory::sweep,
-                        RingOptions.SWEEP_MILLIS,
-                        RingOptions.SWEEP_MILLIS,
+                        directory::closeIdleSessions,
+                        RingOptions.SWEEP_INTERVAL_MILLIS,
+                        RingOptions.SWEEP_INTERVAL_MILLIS,
                         TimeUnit.MILLISECONDS);
         return started;
     }
 
-    /** Where shards are entered and sessions found. */
+    /** The registry of this worker's shards and sessions. */
     public SessionDirectory directory() {
         return directory;
     }
 
-    /** The way out for this worker's engines. */
+    /** The outbound links for this worker's engines. */
     public Links links() {
         return links;
     }
 
     /**
-     * Dials a worker that stages here may soon send to: a session saved from a lost one need not
-     * wait for that. A worker that does not answer is no news to anybody.
+     * Connects in advance to a worker that local stages may soon send to, so that a rerouted
+     * session does not wait for the connection. A failure is not reported.
      */
-    public void dialAhead(String workerId, String endpoint) {
-        links.dialAhead(new PeerAddress(workerId, endpoint));
+    public void preconnect(String workerId, String endpoint) {
+        links.preconnect(new PeerAddress(workerId, endpoint));
     }
 
     public RingCounters counters() {
         return counters;
     }
 
-    /** Ends all links, those out in order, and stops listening. */
+    /** Closes all links, the outbound ones gracefully, and stops listening. */
     @Override
     public void close() {
         links.close();

@@ -2,7 +2,7 @@ package coop.sahkar.worker.ring;
 
 import java.util.concurrent.atomic.LongAdder;
 
-/** What the links have seen since the worker started. For metrics; nothing depends on it. */
+/** Counters of ring link events since the worker started. Used only for metrics. */
 public final class RingCounters {
     final LongAdder sent = new LongAdder();
     final LongAdder received = new LongAdder();
@@ -18,37 +18,42 @@ public final class RingCounters {
         return sent.sum();
     }
 
-    /** Messages that were read and found in order. */
+    /** Messages received and validated. */
     public long received() {
         return received.sum();
     }
 
-    /** Links ended because the peer broke the protocol. */
+    /** Links closed because the peer violated the protocol. */
     public long violations() {
         return violations.sum();
     }
 
-    /** Sessions not let in: ticket expired, shard not here, no room. */
+    /**
+     * Sessions rejected because the ticket expired, the shard is not loaded or the worker is full.
+     */
     public long refusedSessions() {
         return refusedSessions.sum();
     }
 
-    /** Frames, tokens and the like for sessions that are over, or of an older epoch. */
+    /**
+     * Frames, tokens and other messages dropped because their session ended or their epoch is
+     * stale.
+     */
     public long dropped() {
         return dropped.sum();
     }
 
-    /** Links, either way, that ended otherwise than by our closing them. */
+    /** Inbound and outbound links that ended without this worker closing them. */
     public long brokenLinks() {
         return brokenLinks.sum();
     }
 
-    /** Handshakes that failed and calls not let through, since the peer's certificate is wrong. */
+    /** Handshakes and calls rejected because of the peer's certificate. */
     public long refusedPeers() {
         return refusedPeers.sum();
     }
 
-    /** Times a stage's mailbox was full, so that reading from a peer paused. */
+    /** Number of times reading from a peer paused because a stage's mailbox was full. */
     public long fullMailboxes() {
         return fullMailboxes.sum();
     }

@@ -27,24 +27,24 @@ final class RingEventLoop implements AutoCloseable {
                 1, new DefaultThreadFactory(name, true), NioIoHandler.newFactory());
     }
 
-    NettyServerBuilder serving(NettyServerBuilder builder) {
+    NettyServerBuilder configure(NettyServerBuilder builder) {
         return builder.bossEventLoopGroup(acceptor)
                 .workerEventLoopGroup(group)
                 .channelFactory(RingSocket.Server::new);
     }
 
     /**
-     * Dials; what becomes of it is told to the link's owner.
+     * Connects to a peer. Later events on the connection go to the link's owner.
      *
-     * @param tls encrypts the link; null in the open
+     * @param tls the TLS context; null for plaintext
      */
-    void dial(
+    void connect(
             InetSocketAddress address,
             long timeoutMillis,
             long handshakeMillis,
             @Nullable SslContext tls,
             SocketLink link,
-            ConnectListener dialled) {
+            ConnectListener listener) {
         var _ =
                 new Bootstrap()
                         .group(group)
@@ -56,10 +56,12 @@ final class RingEventLoop implements AutoCloseable {
                         .handler(
                                 tls == null ? link : new TlsInitializer(tls, handshakeMillis, link))
                         .connect(address)
-                        .addListener(done -> dialled.done(done.cause()));
+                        .addListener(future -> listener.onComplete(future.cause()));
     }
 
-    /** Puts encryption before a link; what is sent meanwhile waits for the handshake. */
+    /**
+     * Installs a TLS handler in front of a link. Writes are queued until the handshake completes.
+     */
     private static final class TlsInitializer extends ChannelInitializer<Channel> {
         private final SslContext tls;
         private final long handshakeMillis;
@@ -73,21 +75,21 @@ final class RingEventLoop implements AutoCloseable {
 
         @Override
         protected void initChannel(Channel channel) {
-            SslHandler handler = tls.newHandler(channel.alloc(), TlsHandshakes.THREADS);
+            SslHandler handler = tls.newHandler(channel.alloc(), TlsHandshakes.EXECUTOR);
             handler.setHandshakeTimeoutMillis(handshakeMillis);
             channel.pipeline().addLast(handler, link);
         }
     }
 
-    /** Hears how dialling went. */
+    /** Receives the result of a connection attempt. */
     @FunctionalInterface
     interface ConnectListener {
         /**
-         * It stands or has failed.
+         * Called when the attempt has succeeded or failed.
          *
-         * @param failure why not; null when the connection stands
+         * @param failure the cause; null on success
          */
-        void done(@Nullable Throwable failure);
+        void onComplete(@Nullable Throwable failure);
     }
 
     /**
@@ -98,7 +100,7 @@ final class RingEventLoop implements AutoCloseable {
     public void close() {
         var _ =
                 acceptor.shutdownGracefully(0, 0, TimeUnit.SECONDS)
-                        .awaitUninterruptibly(RingOptions.CLOSE_MILLIS);
+                        .awaitUninterruptibly(RingOptions.CLOSE_TIMEOUT_MILLIS);
         var _ = group.shutdownGracefully();
     }
 }

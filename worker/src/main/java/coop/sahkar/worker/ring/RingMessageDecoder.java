@@ -33,9 +33,9 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads what a peer sent: checks every number against the limits and against the ticket of the
- * session it is for, and says which stage gets it. What is for a session that is over, or of
- * another epoch, is dropped: that happens in good faith whenever a session ends.
+ * Decodes a peer's messages, validates every number against the limits and the session's ticket,
+ * and selects the target stage. Messages for a finished session or another epoch are dropped
+ * without error, because they occur normally whenever a session ends.
  */
 final class RingMessageDecoder {
     private final SessionDirectory directory;
@@ -52,8 +52,10 @@ final class RingMessageDecoder {
     }
 
     /**
+     * Decodes one message.
+     *
      * @param sender the worker at the other end of the link
-     * @param codec what the link has agreed on; F32 frames are valid on any link
+     * @param codec the link's negotiated codec; F32 frames are valid on any link
      */
     List<Delivery> read(RingMessage wire, String sender, HiddenCodec codec) throws LinkViolation {
         int block = wire.hasFirstBlock() ? wire.getFirstBlock() : SessionStages.ANY;
@@ -79,11 +81,11 @@ final class RingMessageDecoder {
     private List<Delivery> open(OpenSession wire, String sender) throws LinkViolation {
         Sampling sampling = SamplingAdapter.fromWire(wire.getSampling());
         int stage = wire.getStage();
-        return switch (directory.admitBehind(wire.getTicket(), stage, sender, sampling)) {
+        return switch (directory.admitDownstream(wire.getTicket(), stage, sender, sampling)) {
             case SessionDirectory.Invalid(Problem problem) -> throw new LinkViolation(problem);
             case SessionDirectory.Denied(SealedTicket sealed, Problem problem) -> {
                 counters.refusedSessions.increment();
-                tellHead(sealed.ticket(), problem);
+                reportToHead(sealed.ticket(), problem);
                 yield List.of();
             }
             case SessionDirectory.Admitted(SealedTicket sealed) -> {
@@ -92,7 +94,7 @@ final class RingMessageDecoder {
                 RingSession session = find(ticket.session(), ticket.epoch(), block);
                 yield session == null
                         ? List.of()
-                        : one(
+                        : deliverTo(
                                 session,
                                 new StageMessage.Open(
                                         sealed,
@@ -100,17 +102,17 @@ final class RingMessageDecoder {
                                         sampling,
                                         CachedPrefixAdapter.read(wire, ticket),
                                         wire.hasBefore()
-                                                ? directory.genuine(wire.getBefore())
+                                                ? directory.verifyIgnoringExpiry(wire.getBefore())
                                                 : null));
             }
         };
     }
 
     private List<Delivery> probe(Probe wire, String sender) throws LinkViolation {
-        return switch (directory.probed(wire.getTicket(), wire.getStage(), sender)) {
+        return switch (directory.lookUpForProbe(wire.getTicket(), wire.getStage(), sender)) {
             case SessionDirectory.Unauthorized(Problem problem) -> throw new LinkViolation(problem);
             case SessionDirectory.StageMissing(SealedTicket sealed, Problem problem) -> {
-                tellHead(sealed.ticket(), problem);
+                reportToHead(sealed.ticket(), problem);
                 yield List.of();
             }
             case SessionDirectory.StageFound(SealedTicket sealed, StageInbox inbox) ->
@@ -127,7 +129,7 @@ final class RingMessageDecoder {
             throw new LinkViolation(
                     "Worker %s asks for KV in a way not known here.".formatted(sender));
         }
-        return switch (directory.wanted(wire.getTicket(), wire.getStage(), sender)) {
+        return switch (directory.lookUpForKvRequest(wire.getTicket(), wire.getStage(), sender)) {
             case SessionDirectory.Unauthorized(Problem problem) -> throw new LinkViolation(problem);
             case SessionDirectory.StageMissing(SealedTicket sealed, Problem _) -> {
                 Ticket ticket = sealed.ticket();
@@ -157,12 +159,12 @@ final class RingMessageDecoder {
         if (session == null) {
             return List.of();
         }
-        boolean fits =
+        boolean withinLimits =
                 wire.getBytes() >= 0
                         && wire.getBytes() <= Limits.MAX_KV_BYTES
                         && wire.getPart().size() <= Limits.MAX_KV_PART_BYTES
                         && wire.getTokensCount() <= wire.getPositions();
-        if (!fits) {
+        if (!withinLimits) {
             throw new LinkViolation("Worker %s sent KV that nobody takes.".formatted(sender));
         }
         requirePosition(0, wire.getPositions(), session, sender);
@@ -170,7 +172,7 @@ final class RingMessageDecoder {
         for (int i = 0; i < tokens.length; i++) {
             tokens[i] = token(wire.getTokens(i), session, sender);
         }
-        return one(
+        return deliverTo(
                 session,
                 new StageMessage.KvChunk(
                         session.ticket.session(),
@@ -194,7 +196,7 @@ final class RingMessageDecoder {
         requirePosition(wire.getHeld(), 0, session, sender);
         requirePosition(wire.getQueued(), 0, session, sender);
         requirePosition(wire.getSent(), 0, session, sender);
-        return one(
+        return deliverTo(
                 session,
                 new StageMessage.ProbeResponse(
                         session.ticket.session(),
@@ -211,7 +213,7 @@ final class RingMessageDecoder {
                         wire.getComputing()));
     }
 
-    private void tellHead(Ticket ticket, Problem problem) {
+    private void reportToHead(Ticket ticket, Problem problem) {
         links.send(
                 ticket.head(),
                 new StageMessage.Failed(ticket.session(), ticket.epoch(), problem, workerId));
@@ -222,7 +224,7 @@ final class RingMessageDecoder {
         requireBatch(wire.getFramesCount(), sender);
         List<Delivery> result = new ArrayList<>(1);
         List<StageMessage.Frame> batch = new ArrayList<>(wire.getFramesCount());
-        RingSession last = null;
+        RingSession previous = null;
         for (Frame frame : wire.getFramesList()) {
             RingSession session =
                     find(frame.getSessionHigh(), frame.getSessionLow(), frame.getEpoch(), block);
@@ -230,27 +232,27 @@ final class RingMessageDecoder {
                 continue;
             }
             session.requirePrevious(sender, "frames");
-            if (last != null && !last.inbox.equals(session.inbox)) {
-                result.add(new Delivery(last.inbox, new StageMessage.Frames(batch)));
+            if (previous != null && !previous.inbox.equals(session.inbox)) {
+                result.add(new Delivery(previous.inbox, new StageMessage.Frames(batch)));
                 batch.clear();
             }
             batch.add(frame(frame, session, sender, codec));
-            last = session;
+            previous = session;
         }
-        if (last != null) {
-            result.add(new Delivery(last.inbox, new StageMessage.Frames(batch)));
+        if (previous != null) {
+            result.add(new Delivery(previous.inbox, new StageMessage.Frames(batch)));
         }
         return result;
     }
 
     private static StageMessage.Frame frame(
-            Frame wire, RingSession session, String sender, HiddenCodec agreed)
+            Frame wire, RingSession session, String sender, HiddenCodec linkCodec)
             throws LinkViolation {
         HiddenCodec codec = Wire.fromWire(wire.getCodec()).orElse(null);
-        if (codec == null || (codec != agreed && codec != HiddenCodec.F32)) {
+        if (codec == null || (codec != linkCodec && codec != HiddenCodec.F32)) {
             throw new LinkViolation(
                     "Worker %s sent a frame in codec %s on a link that agreed on %s."
-                            .formatted(sender, wire.getCodec(), agreed));
+                            .formatted(sender, wire.getCodec(), linkCodec));
         }
         int count = wire.getTokensCount();
         int expected;
@@ -288,11 +290,11 @@ final class RingMessageDecoder {
     }
 
     private static int drafts(Frame wire, String sender) throws LinkViolation {
-        long most = Math.max(Integer.toUnsignedLong(wire.getDrafts()), wire.getCameTrueCount());
-        if (most > Limits.MAX_DRAFTS) {
+        long count = Math.max(Integer.toUnsignedLong(wire.getDrafts()), wire.getCameTrueCount());
+        if (count > Limits.MAX_DRAFTS) {
             throw new LinkViolation(
                     "Worker %s sent a frame with %d drafts; at most %d are allowed."
-                            .formatted(sender, most, Limits.MAX_DRAFTS));
+                            .formatted(sender, count, Limits.MAX_DRAFTS));
         }
         return wire.getDrafts();
     }
@@ -301,7 +303,7 @@ final class RingMessageDecoder {
         requireBatch(wire.getTokensCount(), sender);
         List<Delivery> result = new ArrayList<>(1);
         List<StageMessage.Token> batch = new ArrayList<>(wire.getTokensCount());
-        RingSession last = null;
+        RingSession previous = null;
         for (Token token : wire.getTokensList()) {
             RingSession session =
                     find(token.getSessionHigh(), token.getSessionLow(), token.getEpoch(), block);
@@ -310,8 +312,8 @@ final class RingMessageDecoder {
             }
             session.requireTail(sender, "tokens");
             requirePosition(token.getPosition(), 1, session, sender);
-            if (last != null && !last.inbox.equals(session.inbox)) {
-                result.add(new Delivery(last.inbox, new StageMessage.Tokens(batch)));
+            if (previous != null && !previous.inbox.equals(session.inbox)) {
+                result.add(new Delivery(previous.inbox, new StageMessage.Tokens(batch)));
                 batch.clear();
             }
             batch.add(
@@ -320,18 +322,18 @@ final class RingMessageDecoder {
                             session.ticket.epoch(),
                             token.getPosition(),
                             token(token.getToken(), session, sender),
-                            chances(token, session, sender),
+                            logprobs(token, session, sender),
                             embedding(token, sender),
                             Math.max(0, token.getComputedMicros())));
-            last = session;
+            previous = session;
         }
-        if (last != null) {
-            result.add(new Delivery(last.inbox, new StageMessage.Tokens(batch)));
+        if (previous != null) {
+            result.add(new Delivery(previous.inbox, new StageMessage.Tokens(batch)));
         }
         return result;
     }
 
-    private static List<TokenLogprob> chances(Token token, RingSession session, String sender)
+    private static List<TokenLogprob> logprobs(Token token, RingSession session, String sender)
             throws LinkViolation {
         if (token.getChancesCount() > Limits.MAX_TOP_CHANCES + 1) {
             throw new LinkViolation(
@@ -339,18 +341,19 @@ final class RingMessageDecoder {
                             .formatted(
                                     sender, token.getChancesCount(), Limits.MAX_TOP_CHANCES + 1));
         }
-        List<TokenLogprob> chances = new ArrayList<>(token.getChancesCount());
-        for (var chance : token.getChancesList()) {
-            if (!(chance.getLogProbability() <= 0)
-                    || Float.isInfinite(chance.getLogProbability())) {
+        List<TokenLogprob> logprobs = new ArrayList<>(token.getChancesCount());
+        for (var logprob : token.getChancesList()) {
+            if (!(logprob.getLogProbability() <= 0)
+                    || Float.isInfinite(logprob.getLogProbability())) {
                 throw new LinkViolation(
                         "Worker %s sent a token's chance that is none.".formatted(sender));
             }
-            chances.add(
+            logprobs.add(
                     new TokenLogprob(
-                            token(chance.getToken(), session, sender), chance.getLogProbability()));
+                            token(logprob.getToken(), session, sender),
+                            logprob.getLogProbability()));
         }
-        return chances;
+        return logprobs;
     }
 
     private static List<Float> embedding(Token token, String sender) throws LinkViolation {
@@ -369,7 +372,7 @@ final class RingMessageDecoder {
         }
         session.requireTail(sender, "progress");
         requirePosition(wire.getPosition(), 0, session, sender);
-        return one(
+        return deliverTo(
                 session,
                 new StageMessage.Progress(
                         session.ticket.session(), wire.getEpoch(), wire.getPosition()));
@@ -383,7 +386,7 @@ final class RingMessageDecoder {
         }
         session.requireNext(sender, "a request for positions");
         requirePosition(wire.getPosition(), 0, session, sender);
-        return one(
+        return deliverTo(
                 session,
                 new StageMessage.ResendRequest(
                         session.ticket.session(), wire.getEpoch(), wire.getPosition()));
@@ -396,10 +399,10 @@ final class RingMessageDecoder {
             return List.of();
         }
         session.requirePreviousOrHead(sender, "the end");
-        directory.forget(session);
+        directory.remove(session);
         int restMillis =
                 (int) Math.min(Integer.MAX_VALUE, Integer.toUnsignedLong(wire.getRestMillis()));
-        return one(
+        return deliverTo(
                 session,
                 new StageMessage.Close(
                         session.ticket.session(), wire.getEpoch(), restMillis, wire.getHereOnly()));
@@ -416,7 +419,7 @@ final class RingMessageDecoder {
         if (wire.getWorkerId().length() > Limits.MAX_WORKER_ID) {
             throw new LinkViolation("Worker " + sender + " blames an overlong worker id.");
         }
-        return one(
+        return deliverTo(
                 session,
                 new StageMessage.Failed(
                         session.ticket.session(),
@@ -433,7 +436,7 @@ final class RingMessageDecoder {
             return List.of();
         }
         session.requireOnRoute(sender, "a farewell");
-        return one(
+        return deliverTo(
                 session,
                 new StageMessage.Leaving(session.ticket.session(), wire.getEpoch(), sender));
     }
@@ -450,7 +453,7 @@ final class RingMessageDecoder {
         return session;
     }
 
-    private static List<Delivery> one(RingSession session, StageMessage message) {
+    private static List<Delivery> deliverTo(RingSession session, StageMessage message) {
         return List.of(new Delivery(session.inbox, message));
     }
 
@@ -476,7 +479,7 @@ final class RingMessageDecoder {
     }
 
     private static int token(int token, RingSession session, String sender) throws LinkViolation {
-        int vocabulary = session.shape.vocabulary();
+        int vocabulary = session.shape.vocabularySize();
         if (token < 0 || (vocabulary > 0 && token >= vocabulary)) {
             throw new LinkViolation(
                     "Worker %s sent token %s; the model has %d."

@@ -23,14 +23,14 @@ import coop.sahkar.proto.v1.TokenChance;
 import coop.sahkar.proto.v1.Tokens;
 import coop.sahkar.worker.engine.StageMessage;
 
-/** Writes stage messages as the wire has them. Hidden states are wrapped, not copied. */
+/** Encodes stage messages as protobuf. Hidden states are wrapped, not copied. */
 final class RingMessageEncoder {
     private static final int ENVELOPE_BYTES = 64;
-    private static final int CHANCE_BYTES = 32;
+    private static final int LOGPROB_BYTES = 32;
 
     private RingMessageEncoder() {}
 
-    /** The message for a link whose frames travel in {@code codec}. */
+    /** Encodes a message for a link whose frames use {@code codec}. */
     static RingMessage toWire(AddressedMessage message, HiddenCodec codec) {
         return toWire(message.message(), codec).setFirstBlock(message.firstBlock()).build();
     }
@@ -61,8 +61,8 @@ final class RingMessageEncoder {
                                     .setSessionHigh(c.session().high())
                                     .setSessionLow(c.session().low())
                                     .setEpoch(c.epoch())
-                                    .setRestMillis(c.restMillis())
-                                    .setHereOnly(c.hereOnly()));
+                                    .setRestMillis(c.cacheMillis())
+                                    .setHereOnly(c.thisStageOnly()));
             case StageMessage.Leaving l ->
                     wire.setLeaving(
                             StageLeaving.newBuilder()
@@ -78,7 +78,7 @@ final class RingMessageEncoder {
         return wire;
     }
 
-    /** About how many bytes a message keeps in memory while it waits. */
+    /** Estimates the memory that a message occupies while it is queued. */
     static long queuedBytes(StageMessage message) {
         return switch (message) {
             case StageMessage.Frames frames -> {
@@ -95,17 +95,17 @@ final class RingMessageEncoder {
                     open.ticket().bytes().length
                             + open.sampling().grammar().length()
                             + (long) ENVELOPE_BYTES;
-            case StageMessage.KvRequest wanted ->
-                    wanted.ticket().bytes().length + (long) ENVELOPE_BYTES;
+            case StageMessage.KvRequest request ->
+                    request.ticket().bytes().length + (long) ENVELOPE_BYTES;
             case StageMessage.KvChunk part ->
-                    part.part().remaining()
+                    part.data().remaining()
                             + (long) part.tokens().length * Integer.BYTES
                             + ENVELOPE_BYTES;
             case StageMessage.Probe probe -> probe.ticket().bytes().length + (long) ENVELOPE_BYTES;
             case StageMessage.Tokens tokens -> {
                 long bytes = 0;
                 for (StageMessage.Token token : tokens.tokens()) {
-                    bytes += ENVELOPE_BYTES + (long) token.chances().size() * CHANCE_BYTES;
+                    bytes += ENVELOPE_BYTES + (long) token.logprobs().size() * LOGPROB_BYTES;
                     bytes += (long) token.embedding().size() * Float.BYTES;
                 }
                 yield bytes;
@@ -122,24 +122,24 @@ final class RingMessageEncoder {
 
     private static OpenSession open(StageMessage.Open open) {
         OpenSession.Builder wire = OpenSession.newBuilder();
-        if (open.before() != null) {
-            wire.setBefore(Tickets.toWire(open.before()));
+        if (open.previousTicket() != null) {
+            wire.setBefore(Tickets.toWire(open.previousTicket()));
         }
-        CachedPrefixAdapter.write(open.keep(), wire);
+        CachedPrefixAdapter.write(open.cachedPrefix(), wire);
         return wire.setTicket(Tickets.toWire(open.ticket()))
                 .setStage(open.stage())
                 .setSampling(SamplingAdapter.toWire(open.sampling()))
                 .build();
     }
 
-    private static KvWanted kvWanted(StageMessage.KvRequest wanted) {
+    private static KvWanted kvWanted(StageMessage.KvRequest request) {
         return KvWanted.newBuilder()
-                .setTicket(Tickets.toWire(wanted.ticket()))
-                .setStage(wanted.stage())
-                .setTurn(wanted.turn())
-                .setPositions(wanted.positions())
-                .setFormat(wanted.format())
-                .setOffset(wanted.offset())
+                .setTicket(Tickets.toWire(request.ticket()))
+                .setStage(request.stage())
+                .setTurn(request.turn())
+                .setPositions(request.positions())
+                .setFormat(request.format())
+                .setOffset(request.offset())
                 .build();
     }
 
@@ -152,7 +152,7 @@ final class RingMessageEncoder {
                         .setPositions(part.positions())
                         .setBytes(part.bytes())
                         .setOffset(part.offset())
-                        .setPart(UnsafeByteOperations.unsafeWrap(part.part()));
+                        .setPart(UnsafeByteOperations.unsafeWrap(part.data()));
         for (int token : part.tokens()) {
             wire.addTokens(token);
         }
@@ -167,21 +167,21 @@ final class RingMessageEncoder {
                 .build();
     }
 
-    private static ProbeAnswer probeAnswer(StageMessage.ProbeResponse answer) {
+    private static ProbeAnswer probeAnswer(StageMessage.ProbeResponse reply) {
         return ProbeAnswer.newBuilder()
-                .setSessionHigh(answer.session().high())
-                .setSessionLow(answer.session().low())
-                .setEpoch(answer.epoch())
-                .setStage(answer.stage())
-                .setRound(answer.round())
-                .setOpen(answer.open())
-                .setHeld(answer.held())
-                .setQueued(answer.queued())
-                .setFlowing(answer.flowing())
-                .setSent(answer.sent())
-                .setBatchMicros(answer.batchMicros())
-                .setUsualMicros(answer.usualMicros())
-                .setComputing(answer.computing())
+                .setSessionHigh(reply.session().high())
+                .setSessionLow(reply.session().low())
+                .setEpoch(reply.epoch())
+                .setStage(reply.stage())
+                .setRound(reply.round())
+                .setOpen(reply.open())
+                .setHeld(reply.cachedPositions())
+                .setQueued(reply.receivedPositions())
+                .setFlowing(reply.downstreamSynced())
+                .setSent(reply.sentEnd())
+                .setBatchMicros(reply.batchMicros())
+                .setUsualMicros(reply.typicalBatchMicros())
+                .setComputing(reply.computing())
                 .build();
     }
 
@@ -208,16 +208,16 @@ final class RingMessageEncoder {
         for (int token : frame.tokens()) {
             wire.addTokens(token);
         }
-        for (int token : frame.cameTrue()) {
+        for (int token : frame.acceptedDrafts()) {
             wire.addCameTrue(token);
         }
         return wire;
     }
 
-    private static TokenChance chance(coop.sahkar.worker.engine.TokenLogprob chance) {
+    private static TokenChance logprob(coop.sahkar.worker.engine.TokenLogprob logprob) {
         return TokenChance.newBuilder()
-                .setToken(chance.token())
-                .setLogProbability(chance.logProbability())
+                .setToken(logprob.token())
+                .setLogProbability(logprob.logprob())
                 .build();
     }
 
@@ -235,8 +235,8 @@ final class RingMessageEncoder {
                             .setComputedMicros(token.computedMicros())
                             .addAllEmbedding(token.embedding())
                             .addAllChances(
-                                    token.chances().stream()
-                                            .map(RingMessageEncoder::chance)
+                                    token.logprobs().stream()
+                                            .map(RingMessageEncoder::logprob)
                                             .toList()));
         }
         return wire.build();

@@ -7,26 +7,26 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * How a worker's links behave, with every bound of theirs.
+ * Settings and limits of a worker's ring links.
  *
- * @param workerId who this worker is
- * @param loopbackCodecs codecs offered to a peer on this machine, the best first
- * @param remoteCodecs codecs offered to any other peer, the best first
- * @param dialTimeoutMillis a peer that has not welcomed a link, or one that has dialled and not
- *     said what it wants, after this long is lost
- * @param keepAliveMillis either end says at least twice in this time that it lives
- * @param keepAliveTimeoutMillis a peer silent for this much longer is lost
- * @param maxQueuedMessages messages waiting for one peer; one more breaks the link
- * @param maxQueuedBytes their bytes
- * @param maxLinks links to and from other workers, each way
- * @param maxSessions sessions open at this worker
+ * @param workerId this worker's ID
+ * @param loopbackCodecs codecs offered to a peer on this machine, in order of preference
+ * @param remoteCodecs codecs offered to any other peer, in order of preference
+ * @param connectTimeoutMillis time allowed for the peer's welcome on an outbound link, or its hello
+ *     on an inbound link
+ * @param keepAliveMillis each end sends at least two keepalives in this interval
+ * @param keepAliveTimeoutMillis additional silence after which the peer counts as lost
+ * @param maxQueuedMessages maximum messages queued for one peer; exceeding it breaks the link
+ * @param maxQueuedBytes maximum total size of those messages
+ * @param maxLinks maximum links to other workers, in each direction
+ * @param maxSessions maximum sessions open on this worker
  * @param sessionIdleMillis a session without any message for this long is closed
  */
 public record RingOptions(
         String workerId,
         List<HiddenCodec> loopbackCodecs,
         List<HiddenCodec> remoteCodecs,
-        int dialTimeoutMillis,
+        int connectTimeoutMillis,
         int keepAliveMillis,
         int keepAliveTimeoutMillis,
         int maxQueuedMessages,
@@ -35,45 +35,45 @@ public record RingOptions(
         int maxSessions,
         long sessionIdleMillis) {
 
-    /** The codecs offered to another machine by default, the best first. */
+    /** The codecs offered to another machine by default, in order of preference. */
     public static final List<HiddenCodec> REMOTE_CODECS = List.of(HiddenCodec.F16, HiddenCodec.F32);
 
-    /** Wait before a peer that was lost is dialled again; doubled with each failure. */
+    /** Initial delay before reconnecting to a lost peer; doubles with each failure. */
     static final long FIRST_BACKOFF_MILLIS = 100;
 
-    /** The longest such wait. */
     static final long MAX_BACKOFF_MILLIS = 5_000;
 
-    /** Links dialled ahead that nothing was sent over yet. */
-    static final int MAX_LINKS_AHEAD = 64;
+    /** Maximum links that were opened in advance and have not been used yet. */
+    static final int MAX_PRECONNECTED_LINKS = 64;
 
-    /** Ends of sessions remembered for one peer, to be said again on its next link. */
-    static final int MAX_OWED_CLOSES = 256;
+    /** Maximum close messages kept per peer for resending on its next link. */
+    static final int MAX_PENDING_CLOSES = 256;
 
-    /** How long: a stage that hears nothing of a session closes it by itself. */
-    static final long OWED_CLOSE_NANOS =
+    /**
+     * How long a close message is kept. After this time the stage drops the idle session itself.
+     */
+    static final long PENDING_CLOSE_TTL_NANOS =
             TimeUnit.MILLISECONDS.toNanos(EngineLimits.DEFAULT.idleMillis());
 
-    /** How long after a full mailbox its message is offered again. */
-    static final long OFFER_AGAIN_MILLIS = 1;
+    /** Delay before a message is offered again to a full mailbox. */
+    static final long MAILBOX_RETRY_MILLIS = 1;
 
-    /** How often idle sessions are looked for. */
-    static final long SWEEP_MILLIS = 10_000;
+    /** Interval between checks for idle sessions. */
+    static final long SWEEP_INTERVAL_MILLIS = 10_000;
 
-    /** Frames, or tokens, in one message. */
+    /** Maximum frames or tokens in one message. */
     static final int MAX_BATCH = 1024;
 
-    /** Bytes of HTTP/2 headers of one call. */
+    /** Maximum size of the HTTP/2 headers of one call. */
     static final int MAX_METADATA_BYTES = 16 * 1024;
 
-    /** Bytes in flight on one stream before the receiver must have read some. */
+    /** Maximum unread bytes in flight on one stream. */
     static final int FLOW_CONTROL_WINDOW_BYTES = 4 * 1024 * 1024;
 
-    /** Calls that one connection may have open at once. */
     static final int MAX_CALLS_PER_CONNECTION = 1024;
 
-    /** How long closing waits for what is on its way. */
-    static final long CLOSE_MILLIS = 2_000;
+    /** How long closing waits for in-flight messages. */
+    static final long CLOSE_TIMEOUT_MILLIS = 2_000;
 
     public RingOptions {
         loopbackCodecs = List.copyOf(loopbackCodecs);
@@ -83,7 +83,7 @@ public record RingOptions(
                 "a worker's id has 1 to " + Limits.MAX_WORKER_ID + " characters");
         require(!loopbackCodecs.isEmpty() && !remoteCodecs.isEmpty(), "a link needs a codec");
         require(
-                dialTimeoutMillis > 0 && keepAliveMillis > 0 && keepAliveTimeoutMillis > 0,
+                connectTimeoutMillis > 0 && keepAliveMillis > 0 && keepAliveTimeoutMillis > 0,
                 "timeouts of links must be positive");
         require(
                 maxQueuedMessages > 0 && maxQueuedBytes > 0 && maxLinks > 0 && maxSessions > 0,
@@ -91,7 +91,7 @@ public record RingOptions(
         require(sessionIdleMillis > 0, "the idle time of sessions must be positive");
     }
 
-    /** F32 on this machine, where bytes are cheap and exactness is free; F16 over a network. */
+    /** Returns the defaults: F32 on loopback, where bandwidth is cheap, and F16 over a network. */
     public static RingOptions defaults(String workerId) {
         return new RingOptions(
                 workerId,
@@ -107,13 +107,13 @@ public record RingOptions(
                 30 * 60_000L);
     }
 
-    /** The same, but with {@code codecs} offered to every peer. */
+    /** Returns a copy that offers {@code codecs} to every peer. */
     public RingOptions withCodecs(List<HiddenCodec> codecs) {
         return new RingOptions(
                 workerId,
                 codecs,
                 codecs,
-                dialTimeoutMillis,
+                connectTimeoutMillis,
                 keepAliveMillis,
                 keepAliveTimeoutMillis,
                 maxQueuedMessages,
@@ -123,9 +123,9 @@ public record RingOptions(
                 sessionIdleMillis);
     }
 
-    private static void require(boolean holds, String sentence) {
-        if (!holds) {
-            throw new IllegalArgumentException(sentence);
+    private static void require(boolean condition, String message) {
+        if (!condition) {
+            throw new IllegalArgumentException(message);
         }
     }
 }

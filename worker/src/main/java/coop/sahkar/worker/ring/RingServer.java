@@ -29,46 +29,47 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What listens at the worker's port: links of other workers, and gRPC services. Pings run on the
- * network's own threads, so that they measure the way and not a hand-over; every other service runs
- * on threads that may wait.
+ * The server on the worker's port; accepts ring links from other workers and gRPC calls. Pings run
+ * on the network thread so that they measure network latency without a thread handoff. All other
+ * services run on threads that may block.
  */
 public final class RingServer implements AutoCloseable {
     private final Server server;
-    private final ExecutorService pool;
+    private final ExecutorService executor;
 
-    private RingServer(Server server, ExecutorService pool) {
+    private RingServer(Server server, ExecutorService executor) {
         this.server = server;
-        this.pool = pool;
+        this.executor = executor;
     }
 
     /**
-     * Starts serving.
+     * Starts the server.
      *
-     * @param bind where; port 0 picks a free one
-     * @param transport whether connections are encrypted, and who may come in
-     * @throws IOException in a sentence, when the address cannot be had
+     * @param bind the listen address; port 0 picks a free port
+     * @param transport determines whether connections use TLS and which peers are accepted
+     * @throws IOException with a user-facing message, if the address cannot be bound
      */
     static RingServer start(
             RingOptions options,
             RingEventLoop loop,
-            Supplier<SocketLink> links,
+            Supplier<SocketLink> linkFactory,
             InetSocketAddress bind,
             List<BindableService> services,
             Transport transport,
             RingCounters counters,
             Time time)
             throws IOException {
-        ExecutorService pool =
+        ExecutorService executor =
                 Executors.newCachedThreadPool(
                         Thread.ofPlatform().daemon().name("ring-service-", 0).factory());
         NettyServerBuilder builder =
-                loop.serving(NettyServerBuilder.forAddress(bind))
-                        .executor(pool)
+                loop.configure(NettyServerBuilder.forAddress(bind))
+                        .executor(executor)
                         .callExecutor(new DirectPingExecutor())
-                        .protocolNegotiator(new ProtocolSniffer(links, transport, counters, time))
+                        .protocolNegotiator(
+                                new ProtocolSniffer(linkFactory, transport, counters, time))
                         .handshakeTimeout(
-                                time.stretch(options.dialTimeoutMillis()), TimeUnit.MILLISECONDS)
+                                time.stretch(options.connectTimeoutMillis()), TimeUnit.MILLISECONDS)
                         .maxInboundMessageSize(Limits.MAX_MESSAGE_BYTES)
                         .maxInboundMetadataSize(RingOptions.MAX_METADATA_BYTES)
                         .maxConcurrentCallsPerConnection(RingOptions.MAX_CALLS_PER_CONNECTION)
@@ -79,12 +80,12 @@ public final class RingServer implements AutoCloseable {
                                 TimeUnit.MILLISECONDS)
                         .permitKeepAliveTime(1, TimeUnit.SECONDS)
                         .permitKeepAliveWithoutCalls(true);
-        transport.tls().ifPresent(tls -> builder.intercept(gate(tls, counters)));
+        transport.tls().ifPresent(tls -> builder.intercept(authInterceptor(tls, counters)));
         services.forEach(builder::addService);
         try {
-            return new RingServer(builder.build().start(), pool);
+            return new RingServer(builder.build().start(), executor);
         } catch (IOException e) {
-            pool.shutdown();
+            executor.shutdown();
             throw new IOException(
                     "The worker cannot listen on %s (%s); choose another address or port."
                             .formatted(bind, e.getMessage()),
@@ -92,7 +93,7 @@ public final class RingServer implements AutoCloseable {
         }
     }
 
-    private static PeerGate gate(NodeTls tls, RingCounters counters) {
+    private static PeerGate authInterceptor(NodeTls tls, RingCounters counters) {
         return new PeerGate(
                 tls,
                 call -> call.getAttributes().get(Grpc.TRANSPORT_ATTR_SSL_SESSION),
@@ -104,25 +105,24 @@ public final class RingServer implements AutoCloseable {
                 counters.refusedPeers::increment);
     }
 
-    /** The port it listens on. */
     public int port() {
         return server.getPort();
     }
 
-    /** Takes no new calls, gives running ones a moment, then ends them. */
+    /** Rejects new calls, gives running calls a grace period, then cancels them. */
     @Override
     public void close() {
         server.shutdown();
         try {
-            if (!server.awaitTermination(RingOptions.CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
+            if (!server.awaitTermination(RingOptions.CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)) {
                 server.shutdownNow()
-                        .awaitTermination(RingOptions.CLOSE_MILLIS, TimeUnit.MILLISECONDS);
+                        .awaitTermination(RingOptions.CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
             }
         } catch (InterruptedException e) {
             server.shutdownNow();
             Thread.currentThread().interrupt();
         } finally {
-            pool.shutdown();
+            executor.shutdown();
         }
     }
 

@@ -8,8 +8,8 @@ import coop.sahkar.worker.engine.StageShape;
 import java.util.List;
 
 /**
- * A session that is open at this worker: enough to tell whether a message for it comes from the
- * right worker and where it goes.
+ * A session open at one stage of this worker. Holds what is needed to authorize the sender of a
+ * message and to route the message to the stage.
  */
 final class RingSession {
     final SealedTicket sealed;
@@ -30,59 +30,67 @@ final class RingSession {
         this.lastUsedMillis = now;
     }
 
-    /** Frames and the session's opening and end come from the stage before only. */
-    void requirePrevious(String sender, String what) throws LinkViolation {
-        require(stage > 0 && named(stage - 1, sender), sender, what, "the stage before");
+    /** Requires the sender to be the previous stage, as for frames and open and close messages. */
+    void requirePrevious(String sender, String messageType) throws LinkViolation {
+        require(
+                stage > 0 && isWorkerAt(stage - 1, sender),
+                sender,
+                messageType,
+                "the stage before");
     }
 
-    /**
-     * The end may come from the head too: where a link is broken the stage before cannot say it.
-     */
-    void requirePreviousOrHead(String sender, String what) throws LinkViolation {
-        boolean rightful = stage > 0 && (named(stage - 1, sender) || named(0, sender));
-        require(rightful, sender, what, "the stage before and the head");
+    /** Also accepts the head, which sends the close if the previous stage's link is broken. */
+    void requirePreviousOrHead(String sender, String messageType) throws LinkViolation {
+        boolean allowed = stage > 0 && (isWorkerAt(stage - 1, sender) || isWorkerAt(0, sender));
+        require(allowed, sender, messageType, "the stage before and the head");
     }
 
-    /** What a stage says of itself comes from that stage. */
-    void requireStage(int index, String sender, String what) throws LinkViolation {
-        boolean rightful =
-                stage == 0 && index > 0 && index < ticket.stages().size() && named(index, sender);
-        require(rightful, sender, what, "the stage it is of, for the head");
+    /** Requires a status report for the head to come from the stage that it describes. */
+    void requireStage(int index, String sender, String messageType) throws LinkViolation {
+        boolean allowed =
+                stage == 0
+                        && index > 0
+                        && index < ticket.stages().size()
+                        && isWorkerAt(index, sender);
+        require(allowed, sender, messageType, "the stage it is of, for the head");
     }
 
-    /** What is lacking is asked for by the stage behind only. */
-    void requireNext(String sender, String what) throws LinkViolation {
-        boolean last = stage == ticket.stages().size() - 1;
-        require(!last && named(stage + 1, sender), sender, what, "the stage behind");
+    /** Requires the sender to be the next stage, as for resend requests. */
+    void requireNext(String sender, String messageType) throws LinkViolation {
+        boolean isTail = stage == ticket.stages().size() - 1;
+        require(!isTail && isWorkerAt(stage + 1, sender), sender, messageType, "the stage behind");
     }
 
-    /** Tokens go from the tail to the head. */
-    void requireTail(String sender, String what) throws LinkViolation {
-        require(stage == 0 && named(ticket.stages().size() - 1, sender), sender, what, "the tail");
+    /** Requires the sender to be the tail and the receiver to be the head, as for tokens. */
+    void requireTail(String sender, String messageType) throws LinkViolation {
+        require(
+                stage == 0 && isWorkerAt(ticket.stages().size() - 1, sender),
+                sender,
+                messageType,
+                "the tail");
     }
 
-    /** Any stage of the route may tell the head that it failed. */
-    void requireOnRoute(String sender, String what) throws LinkViolation {
+    /** Requires the sender to be on the route and the receiver to be the head, as for failures. */
+    void requireOnRoute(String sender, String messageType) throws LinkViolation {
         List<RouteStage> stages = ticket.stages();
         boolean onRoute = stages.stream().anyMatch(s -> s.workerId().equals(sender));
-        require(stage == 0 && onRoute, sender, what, "a stage of the route, for the head");
+        require(stage == 0 && onRoute, sender, messageType, "a stage of the route, for the head");
     }
 
-    /** First block of the stage. */
     int firstBlock() {
         return shape.span().first();
     }
 
-    private boolean named(int index, String sender) {
+    private boolean isWorkerAt(int index, String sender) {
         return ticket.stages().get(index).workerId().equals(sender);
     }
 
-    private void require(boolean holds, String sender, String what, String rightful)
+    private void require(boolean condition, String sender, String messageType, String allowedSender)
             throws LinkViolation {
-        if (!holds) {
+        if (!condition) {
             throw new LinkViolation(
                     "Worker %s sent %s for session %s; by its ticket only %s may."
-                            .formatted(sender, what, ticket.session(), rightful));
+                            .formatted(sender, messageType, ticket.session(), allowedSender));
         }
     }
 }

@@ -8,7 +8,9 @@ import java.nio.channels.SocketChannel;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** A Netty socket that also lets the thread at the end of a link at its bytes. */
+/**
+ * A Netty channel that exposes its NIO socket, so that engine threads can read and write directly.
+ */
 final class RingSocket extends NioSocketChannel {
     RingSocket() {}
 
@@ -16,16 +18,16 @@ final class RingSocket extends NioSocketChannel {
         super(parent, accepted);
     }
 
-    /** The socket beneath, which never blocks. */
+    /** Returns the underlying non-blocking socket. */
     SocketChannel socket() {
         return javaChannel();
     }
 
-    /** Accepts such sockets. */
+    /** A server channel that accepts connections as {@link RingSocket}s. */
     static final class Server extends NioServerSocketChannel {
         @Override
         protected int doReadMessages(List<Object> accepted) throws Exception {
-            @Nullable SocketChannel next = next();
+            @Nullable SocketChannel next = acceptNext();
             if (next == null) {
                 return 0;
             }
@@ -33,7 +35,7 @@ final class RingSocket extends NioSocketChannel {
             return 1;
         }
 
-        private @Nullable SocketChannel next() throws IOException {
+        private @Nullable SocketChannel acceptNext() throws IOException {
             return javaChannel().accept();
         }
     }

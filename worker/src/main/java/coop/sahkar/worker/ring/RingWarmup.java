@@ -38,101 +38,103 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
- * Answers that nobody asked for, from a model that takes no computing, in a ring of two workers
- * within this process: from the ticket to the last token all code is used that a real answer needs
- * between two batches, but for sockets and llama.cpp. In a young JVM that code is a dozen times as
- * slow as later, and the first answers would wait for it, token by token.
+ * Warms up the JIT by running dummy generations on a mock model, in an in-process ring of two
+ * workers. This exercises all code that a real generation runs between two batches, from the ticket
+ * to the last token, except sockets and llama.cpp. In a fresh JVM that code is about twelve times
+ * slower, which would delay every token of the first requests.
  */
 public final class RingWarmup {
-    /** After so many tokens nearly all of that code has been compiled well. */
-    private static final int TOKENS = 1_500;
+    /** After this many tokens, the JIT has optimized nearly all of that code. */
+    private static final int WARMUP_TOKENS = 1_500;
 
-    private static final long MOST_NANOS = TimeUnit.MILLISECONDS.toNanos(1_500);
+    private static final long MAX_NANOS = TimeUnit.MILLISECONDS.toNanos(1_500);
 
     private static final String MODEL = "rehearsal";
     private static final int BLOCKS = 2;
     private static final int PROMPT_ROWS = 40;
-    private static final int ANSWER_TOKENS = 200;
+    private static final int GENERATION_TOKENS = 200;
 
-    /** Of an answer that is made a token at a time: to begin one takes a thousand times as long. */
-    private static final int LONG_ANSWER_TOKENS = 4_000;
+    /**
+     * Generation length in on-demand mode. Starting a generation costs about 1,000 tokens' time.
+     */
+    private static final int LONG_GENERATION_TOKENS = 4_000;
 
-    private static final int MOST_ROWS = 128;
-    private static final int MOST_SEQUENCES = 4;
+    private static final int MAX_ROWS = 128;
+    private static final int MAX_SEQUENCES = 4;
     private static final int EPOCH = 1;
     private static final int MESSAGE_BYTES = 32 * 1024;
 
     private final KeyPair key;
     private final LongSupplier nanoClock;
-    private final int answerTokens;
-    private final Vocabulary words;
+    private final int generationTokens;
+    private final Vocabulary vocabulary;
     private final MockWorker head;
     private final MockWorker tail;
-    private int answers;
+    private int generations;
     private int tokens;
-    private boolean over = true;
+    private boolean finished = true;
     private String failure = "";
 
-    private RingWarmup(int answerTokens, Vocabulary words, LongSupplier nanoClock)
+    private RingWarmup(int generationTokens, Vocabulary vocabulary, LongSupplier nanoClock)
             throws GeneralSecurityException {
         this.key = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
         this.nanoClock = nanoClock;
-        this.answerTokens = answerTokens;
-        this.words = words;
+        this.generationTokens = generationTokens;
+        this.vocabulary = vocabulary;
         head = new MockWorker("rehearsal-1", new Span(0, 1));
         tail = new MockWorker("rehearsal-2", new Span(1, BLOCKS));
     }
 
     /**
-     * Rehearses for a second and a half at most.
+     * Runs the warm-up for at most 1.5 seconds.
      *
-     * @return how many tokens were made
+     * @return the number of tokens generated
      * @throws GeneralSecurityException if this JVM cannot sign tickets
      */
     public static int run(LongSupplier nanoClock) throws GeneralSecurityException {
-        return new RingWarmup(ANSWER_TOKENS, new LetterVocabulary(), nanoClock).run();
+        return new RingWarmup(GENERATION_TOKENS, new LetterVocabulary(), nanoClock).run();
     }
 
     /**
-     * A rehearsal that waits to be asked for each {@linkplain #token token}.
+     * Creates a warm-up that generates one token per call to {@link #generateToken}.
      *
      * @throws GeneralSecurityException if this JVM cannot sign tickets
      */
-    static RingWarmup standing(LongSupplier nanoClock) throws GeneralSecurityException {
-        return new RingWarmup(LONG_ANSWER_TOKENS, new EndlessVocabulary(), nanoClock);
+    static RingWarmup onDemand(LongSupplier nanoClock) throws GeneralSecurityException {
+        return new RingWarmup(LONG_GENERATION_TOKENS, new EndlessVocabulary(), nanoClock);
     }
 
     /**
-     * Makes one token more. For one thread at a time.
+     * Generates one more token. Not thread-safe.
      *
-     * @return how many tokens were made so far
+     * @return the number of tokens generated so far
      */
-    int token() throws GeneralSecurityException {
+    int generateToken() throws GeneralSecurityException {
         int before = tokens;
         while (tokens == before) {
-            if (over && !head.busy() && !tail.busy()) {
-                begin();
+            if (finished && !head.isBusy() && !tail.isBusy()) {
+                startGeneration();
             }
-            turn();
+            step();
         }
         return tokens;
     }
 
-    private void turn() {
-        head.turn();
-        tail.turn();
+    private void step() {
+        head.step();
+        tail.step();
         if (!failure.isEmpty()) {
             throw new IllegalStateException("an answer that nobody asked for failed: " + failure);
         }
     }
 
     private int run() throws GeneralSecurityException {
-        long began = nanoClock.getAsLong();
-        while (tokens < TOKENS) {
-            begin();
-            while (!over || head.busy() || tail.busy()) {
-                turn();
-                if (nanoClock.getAsLong() - began > MOST_NANOS) {
+        long startNanos = nanoClock.getAsLong();
+        while (tokens < WARMUP_TOKENS) {
+            startGeneration();
+            while (!finished || head.isBusy() || tail.isBusy()) {
+                step();
+                if (nanoClock.getAsLong() - startNanos > MAX_NANOS) {
                     return tokens;
                 }
             }
@@ -140,9 +142,9 @@ public final class RingWarmup {
         return tokens;
     }
 
-    private void begin() throws GeneralSecurityException {
-        over = false;
-        int number = ++answers;
+    private void startGeneration() throws GeneralSecurityException {
+        finished = false;
+        int number = ++generations;
         Ticket ticket =
                 new Ticket(
                         new SessionId(0, number),
@@ -151,7 +153,7 @@ public final class RingWarmup {
                         BLOCKS,
                         List.of(head.stage(), tail.stage()),
                         "",
-                        PROMPT_ROWS + answerTokens,
+                        PROMPT_ROWS + generationTokens,
                         Long.MAX_VALUE,
                         0);
         SealedTicket sealed = Tickets.seal(ticket, MODEL, key.getPrivate());
@@ -167,21 +169,21 @@ public final class RingWarmup {
                         new Sampling(0, 0, 1, 0, 1, 1, 0, 0, 0, new TreeMap<>(), number),
                         prompt,
                         new int[0],
-                        answerTokens,
-                        new TextAssembler(words, List.of(), 0),
+                        generationTokens,
+                        new TextAssembler(vocabulary, List.of(), 0),
                         new TokenCounter(),
                         EPOCH,
                         0));
     }
 
-    /** One of the two workers. */
+    /** One of the two in-process workers. */
     private final class MockWorker implements Links {
         private final String workerId;
         private final Span span;
         private final SessionDirectory directory;
         private final RingMessageDecoder adapter;
         private final SteppedEngine engine;
-        private final MessageFramer in = new MessageFramer();
+        private final MessageFramer decoder = new MessageFramer();
         private final ByteBuffer out = ByteBuffer.allocate(MESSAGE_BYTES);
 
         MockWorker(String workerId, Span span) {
@@ -195,10 +197,10 @@ public final class RingWarmup {
             adapter = new RingMessageDecoder(workerId, directory, this, new RingCounters());
             StageShape shape =
                     ArithmeticStage.shape(
-                            span, BLOCKS, PROMPT_ROWS + answerTokens, MOST_SEQUENCES, MOST_ROWS);
+                            span, BLOCKS, PROMPT_ROWS + generationTokens, MAX_SEQUENCES, MAX_ROWS);
             engine =
                     new SteppedEngine(
-                            new LoadedStage(new ArithmeticStage(shape), words),
+                            new LoadedStage(new ArithmeticStage(shape), vocabulary),
                             this,
                             EngineLimits.DEFAULT,
                             LogStorage.inMemory(LogStorage.MEMORY_BYTES),
@@ -212,12 +214,12 @@ public final class RingWarmup {
             return new RouteStage(workerId, "", span);
         }
 
-        boolean busy() {
-            return !engine.idle();
+        boolean isBusy() {
+            return !engine.isIdle();
         }
 
-        void turn() {
-            if (engine.take()) {
+        void step() {
+            if (engine.processMailbox()) {
                 engine.compute(0);
             }
         }
@@ -231,14 +233,14 @@ public final class RingWarmup {
             MessageFramer.write(wire, wire.getSerializedSize(), out.clear());
             out.flip();
             int count = out.remaining();
-            receiver.in.room(count).put(out);
-            receiver.in.came(count);
+            receiver.decoder.reserve(count).put(out);
+            receiver.decoder.commit(count);
             receiver.receive(workerId);
         }
 
         private void receive(String sender) {
             try {
-                byte[] message = in.next();
+                byte[] message = decoder.next();
                 if (message != null) {
                     adapter.read(RingMessage.parseFrom(message), sender, HiddenCodec.F32)
                             .forEach(Delivery::offer);
@@ -249,7 +251,7 @@ public final class RingWarmup {
         }
     }
 
-    /** Letters none of which ends an answer. */
+    /** A letter vocabulary without an end-of-generation token. */
     private static final class EndlessVocabulary implements Vocabulary {
         private final Vocabulary letters = new LetterVocabulary();
 
@@ -269,36 +271,35 @@ public final class RingWarmup {
         }
 
         @Override
-        public boolean endsGeneration(int token) {
+        public boolean isEndOfGeneration(int token) {
             return false;
         }
     }
 
-    /** Counts the tokens. */
     private final class TokenCounter implements GenerationSink {
         @Override
-        public void prefilled(int positions) {}
+        public void onPrefill(int positions) {}
 
         @Override
-        public void delta(int position, int[] more, String text) {
-            tokens += more.length;
+        public void onDelta(int position, int[] newTokens, String text) {
+            tokens += newTokens.length;
         }
 
         @Override
-        public void finished(GenerationEnd end) {
-            over = true;
+        public void onFinished(GenerationEnd end) {
+            finished = true;
         }
 
         @Override
-        public void rerouted(SealedTicket route, long repairMicros) {}
+        public void onRerouted(SealedTicket route, long repairMicros) {}
 
         @Override
-        public void leaving() {}
+        public void onHeadLeaving() {}
 
         @Override
-        public void failed(Problem problem, String workerId) {
+        public void onFailed(Problem problem, String workerId) {
             failure = problem.message();
-            over = true;
+            finished = true;
         }
     }
 }

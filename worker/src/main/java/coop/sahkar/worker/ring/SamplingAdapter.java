@@ -12,13 +12,13 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 
-/** Sampling parameters between the wire and the domain, with their ranges. */
+/** Converts sampling parameters to and from protobuf, and validates their ranges. */
 public final class SamplingAdapter {
     private static final int WHOLE_SESSION = -1;
 
     private SamplingAdapter() {}
 
-    /** Fills in what was not set; does not check ranges. */
+    /** Converts from protobuf and fills in defaults for unset fields. Does not validate. */
     public static Sampling fromWire(SamplingMessage wire) {
         return new Sampling(
                 wire.getTemperature(),
@@ -72,14 +72,14 @@ public final class SamplingAdapter {
                 .setPenaltyWindow(sampling.penaltyWindow())
                 .putAllLogitBias(sampling.logitBias())
                 .setSeed(sampling.seed())
-                .setChances(sampling.chances())
+                .setChances(sampling.logprobs())
                 .setGrammar(sampling.grammar())
                 .setGrammarFrom(sampling.grammarFrom())
                 .setEmbedding(sampling.embedding())
                 .addAllForced(sampling.forced().tokens())
                 .setForcedFrom(sampling.forced().from())
-                .addAllStopTokens(sampling.ends().tokens())
-                .setMinTokens(sampling.ends().least())
+                .addAllStopTokens(sampling.stop().tokens())
+                .setMinTokens(sampling.stop().minTokens())
                 .setExtended(toWire(sampling.extended()))
                 .build();
     }
@@ -103,31 +103,36 @@ public final class SamplingAdapter {
     }
 
     /**
-     * Checks every parameter.
+     * Validates every parameter.
      *
-     * @param vocabulary tokens of the model; 0 when this worker does not know
-     * @return the first parameter out of its range, named as the request names it
+     * @param vocabularySize the vocabulary size; 0 if unknown on this worker
+     * @return the first out-of-range parameter, under its name in the API request
      */
-    public static Optional<Problem> check(Sampling s, int vocabulary) {
-        return range("temperature", s.temperature(), 0, 5)
-                .or(() -> range("top_p", s.topP(), Float.MIN_VALUE, 1))
-                .or(() -> range("min_p", s.minP(), 0, 1))
-                .or(() -> range("typical_p", s.typicalP(), Float.MIN_VALUE, 1))
-                .or(() -> range("repetition_penalty", s.repetitionPenalty(), Float.MIN_VALUE, 10))
-                .or(() -> range("frequency_penalty", s.frequencyPenalty(), -2, 2))
-                .or(() -> range("presence_penalty", s.presencePenalty(), -2, 2))
-                .or(() -> topK(s.topK(), vocabulary))
-                .or(() -> window(s.penaltyWindow()))
-                .or(() -> bias(s.logitBias(), vocabulary))
-                .or(() -> chances(s.chances()))
-                .or(() -> grammar(s))
-                .or(() -> forced(s.forced(), vocabulary))
-                .or(() -> ends(s.ends(), vocabulary))
-                .or(() -> ExtendedSampling.check(toWire(s.extended())));
+    public static Optional<Problem> check(Sampling sampling, int vocabularySize) {
+        return checkRange("temperature", sampling.temperature(), 0, 5)
+                .or(() -> checkRange("top_p", sampling.topP(), Float.MIN_VALUE, 1))
+                .or(() -> checkRange("min_p", sampling.minP(), 0, 1))
+                .or(() -> checkRange("typical_p", sampling.typicalP(), Float.MIN_VALUE, 1))
+                .or(() ->
+                        checkRange(
+                                "repetition_penalty",
+                                sampling.repetitionPenalty(),
+                                Float.MIN_VALUE,
+                                10))
+                .or(() -> checkRange("frequency_penalty", sampling.frequencyPenalty(), -2, 2))
+                .or(() -> checkRange("presence_penalty", sampling.presencePenalty(), -2, 2))
+                .or(() -> checkTopK(sampling.topK(), vocabularySize))
+                .or(() -> checkPenaltyWindow(sampling.penaltyWindow()))
+                .or(() -> checkLogitBias(sampling.logitBias(), vocabularySize))
+                .or(() -> checkLogprobs(sampling.logprobs()))
+                .or(() -> checkGrammar(sampling))
+                .or(() -> checkForced(sampling.forced(), vocabularySize))
+                .or(() -> checkStop(sampling.stop(), vocabularySize))
+                .or(() -> ExtendedSampling.check(toWire(sampling.extended())));
     }
 
-    private static Optional<Problem> chances(int chances) {
-        return chances >= 0 && chances <= Limits.MAX_TOP_CHANCES + 1
+    private static Optional<Problem> checkLogprobs(int logprobs) {
+        return logprobs >= 0 && logprobs <= Limits.MAX_TOP_CHANCES + 1
                 ? Optional.empty()
                 : Optional.of(
                         Problem.inField(
@@ -135,38 +140,39 @@ public final class SamplingAdapter {
                                 "top_logprobs must be 0 to %d.".formatted(Limits.MAX_TOP_CHANCES)));
     }
 
-    private static Optional<Problem> grammar(Sampling s) {
-        if (s.grammarFrom() < 0 || s.grammarFrom() > Limits.MAX_POSITIONS) {
+    private static Optional<Problem> checkGrammar(Sampling sampling) {
+        if (sampling.grammarFrom() < 0 || sampling.grammarFrom() > Limits.MAX_POSITIONS) {
             return Optional.of(
                     Problem.inField(
                             "grammar_from",
                             "grammar_from must be a position, 0 to %d."
                                     .formatted(Limits.MAX_POSITIONS)));
         }
-        return Grammar.fault(s.grammar())
-                .map(fault -> Problem.inField("grammar", "The grammar " + fault + "."));
+        return Grammar.fault(sampling.grammar())
+                .map(error -> Problem.inField("grammar", "The grammar " + error + "."));
     }
 
-    private static Optional<Problem> ends(Sampling.Stop ends, int vocabulary) {
-        boolean few = ends.tokens().size() <= Limits.MAX_LOGIT_BIAS;
-        if (!few || !areKnown(ends.tokens(), vocabulary)) {
+    private static Optional<Problem> checkStop(Sampling.Stop stop, int vocabularySize) {
+        boolean withinLimit = stop.tokens().size() <= Limits.MAX_LOGIT_BIAS;
+        if (!withinLimit || !inVocabulary(stop.tokens(), vocabularySize)) {
             return Optional.of(
                     Problem.inField(
                             "stop_token_ids",
                             "stop_token_ids must name at most %d tokens, which the model has."
                                     .formatted(Limits.MAX_LOGIT_BIAS)));
         }
-        return ends.least() >= 0
+        return stop.minTokens() >= 0
                 ? Optional.empty()
                 : Optional.of(Problem.inField("min_tokens", "min_tokens must be 0 or more."));
     }
 
-    private static boolean areKnown(List<Integer> tokens, int vocabulary) {
-        return tokens.stream().allMatch(id -> id >= 0 && (vocabulary == 0 || id < vocabulary));
+    private static boolean inVocabulary(List<Integer> tokens, int vocabularySize) {
+        return tokens.stream()
+                .allMatch(id -> id >= 0 && (vocabularySize == 0 || id < vocabularySize));
     }
 
-    private static Optional<Problem> forced(Sampling.Forced forced, int vocabulary) {
-        boolean known = areKnown(forced.tokens(), vocabulary);
+    private static Optional<Problem> checkForced(Sampling.Forced forced, int vocabularySize) {
+        boolean known = inVocabulary(forced.tokens(), vocabularySize);
         boolean fits = forced.from() >= 0 && forced.tokens().size() <= Limits.MAX_POSITIONS;
         return known && fits
                 ? Optional.empty()
@@ -174,20 +180,20 @@ public final class SamplingAdapter {
                         Problem.inField("prompt", "prompt names a token that the model lacks."));
     }
 
-    private static Optional<Problem> range(String field, float value, float least, float most) {
-        if (value >= least && value <= most) {
+    private static Optional<Problem> checkRange(String field, float value, float min, float max) {
+        if (value >= min && value <= max) {
             return Optional.empty(); // false for NaN
         }
-        String from = least == Float.MIN_VALUE ? "above 0" : "at least " + (int) least;
+        String lowerBound = min == Float.MIN_VALUE ? "above 0" : "at least " + (int) min;
         return Optional.of(
                 Problem.inField(
                         field,
                         "%s must be %s and at most %d, not %s."
-                                .formatted(field, from, (int) most, value)));
+                                .formatted(field, lowerBound, (int) max, value)));
     }
 
-    private static Optional<Problem> topK(int topK, int vocabulary) {
-        if (topK >= 0 && (vocabulary == 0 || topK <= vocabulary)) {
+    private static Optional<Problem> checkTopK(int topK, int vocabularySize) {
+        if (topK >= 0 && (vocabularySize == 0 || topK <= vocabularySize)) {
             return Optional.empty();
         }
         return Optional.of(
@@ -195,11 +201,13 @@ public final class SamplingAdapter {
                         "top_k",
                         "top_k must be 0 (off) to %s, not %s."
                                 .formatted(
-                                        vocabulary == 0 ? "the vocabulary's size" : vocabulary,
+                                        vocabularySize == 0
+                                                ? "the vocabulary's size"
+                                                : vocabularySize,
                                         Integer.toUnsignedString(topK))));
     }
 
-    private static Optional<Problem> window(int window) {
+    private static Optional<Problem> checkPenaltyWindow(int window) {
         if (window >= WHOLE_SESSION && window <= Limits.MAX_POSITIONS) {
             return Optional.empty();
         }
@@ -210,7 +218,7 @@ public final class SamplingAdapter {
                                 .formatted(Limits.MAX_POSITIONS, window)));
     }
 
-    private static Optional<Problem> bias(Map<Integer, Float> bias, int vocabulary) {
+    private static Optional<Problem> checkLogitBias(Map<Integer, Float> bias, int vocabularySize) {
         if (bias.size() > Limits.MAX_LOGIT_BIAS) {
             return Optional.of(
                     Problem.inField(
@@ -220,7 +228,7 @@ public final class SamplingAdapter {
         }
         for (Map.Entry<Integer, Float> entry : bias.entrySet()) {
             int token = entry.getKey();
-            if (token < 0 || (vocabulary > 0 && token >= vocabulary)) {
+            if (token < 0 || (vocabularySize > 0 && token >= vocabularySize)) {
                 return Optional.of(
                         Problem.inField(
                                 "logit_bias",

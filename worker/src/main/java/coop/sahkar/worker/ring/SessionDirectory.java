@@ -24,8 +24,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which of this worker's stages a session's messages go to. The shards are entered by whoever hosts
- * them; sessions by their tickets. Safe to use from any thread.
+ * Routes session messages to this worker's stages. The shard host registers shards, and sessions
+ * are admitted by ticket. Thread-safe.
  */
 public final class SessionDirectory {
     private final String workerId;
@@ -40,33 +40,37 @@ public final class SessionDirectory {
 
     private record Shard(StageShape shape, StageInbox inbox) {}
 
-    /** What asking for a session's place came to. */
+    /** The result of admitting a session. */
     public sealed interface Admission {}
 
-    /** The session is entered. */
+    /** The session is admitted. */
     public record Admitted(SealedTicket ticket) implements Admission {}
 
-    /** The ticket is genuine but cannot be honoured here; its head should be told. */
+    /** The ticket is authentic but cannot be served here; the head should be notified. */
     public record Denied(SealedTicket ticket, Problem problem) implements Admission {}
 
-    /** The ticket proves nothing. */
+    /**
+     * The ticket is not authentic or does not authorize the request, or the request is malformed.
+     */
     public record Invalid(Problem problem) implements Admission {}
 
-    /** What became of a head's probe. */
+    /** The result of looking up the target stage of a probe or KV request. */
     sealed interface StageLookup {}
 
-    /** It is for this stage. */
+    /** The stage is served here. */
     record StageFound(SealedTicket ticket, StageInbox inbox) implements StageLookup {}
 
-    /** The stage is not served here any more; the head should be told. */
+    /** The stage is no longer served here; the sender should be notified. */
     record StageMissing(SealedTicket ticket, Problem problem) implements StageLookup {}
 
-    /** The sender may not probe here. */
+    /** The ticket does not authorize the sender. */
     record Unauthorized(Problem problem) implements StageLookup {}
 
     /**
-     * @param keys public key of a key id, or null
-     * @param clock tickets expire by it, and sessions of which nothing is heard
+     * Creates an empty directory.
+     *
+     * @param keys returns the public key for a key ID, or null if unknown
+     * @param clock used to expire tickets and idle sessions
      */
     public SessionDirectory(
             RingOptions options, Function<String, @Nullable PublicKey> keys, PoolClock clock) {
@@ -77,47 +81,47 @@ public final class SessionDirectory {
         this.clock = clock;
     }
 
-    /** From now on sessions of this model and span go to {@code inbox}. */
+    /** Routes sessions for this model and span to {@code inbox}. */
     public void register(String modelId, StageShape shape, StageInbox inbox) {
         shards.put(new ShardKey(modelId, shape.span()), new Shard(shape, inbox));
     }
 
-    /** The shard is gone, and its sessions with it. */
+    /** Removes a shard and its sessions. */
     public void unregister(String modelId, Span span) {
         shards.remove(new ShardKey(modelId, span));
         for (SessionId id : sessions.keySet()) {
-            drop(id, s -> s.ticket.modelId().equals(modelId) && s.shape.span().equals(span));
+            removeIf(id, s -> s.ticket.modelId().equals(modelId) && s.shape.span().equals(span));
         }
     }
 
     /**
-     * Checks a ticket whose route begins at this worker, and enters its session, in place of an
-     * earlier epoch of it.
+     * Verifies a ticket whose head is this worker and admits its session, replacing any earlier
+     * epoch.
      */
     public Admission admitHead(SignedTicket wire) {
         return admit(wire, 0, workerId, null);
     }
 
-    /** Checks a ticket whose route begins at this worker, and enters nothing. */
-    public Admission namedHead(SignedTicket wire) {
+    /** Verifies a ticket whose head is this worker without admitting its session. */
+    public Admission verifyHead(SignedTicket wire) {
         return switch (Tickets.open(wire, keys, clock.earliestUnixMillis())) {
             case Tickets.Refused refused -> new Invalid(refused.problem());
             case Tickets.Expired(SealedTicket sealed, Problem problem) ->
                     new Denied(sealed, problem);
             case Tickets.Valid(SealedTicket sealed) ->
-                    place(sealed.ticket(), 0, workerId)
+                    checkRoute(sealed.ticket(), 0, workerId)
                             .<Admission>map(Invalid::new)
                             .orElseGet(() -> new Admitted(sealed));
         };
     }
 
     /**
-     * Checks a ticket that another worker passed on, and enters its session.
+     * Verifies a ticket forwarded by another worker and admits its session.
      *
-     * @param stage which stage of the route this worker is
-     * @param sender who passed it on; must be the stage before
+     * @param stage this worker's stage index in the route
+     * @param sender the forwarding worker; must be the previous stage
      */
-    Admission admitBehind(SignedTicket wire, int stage, String sender, Sampling sampling) {
+    Admission admitDownstream(SignedTicket wire, int stage, String sender, Sampling sampling) {
         if (stage < 1) {
             return new Invalid(
                     Problem.of(
@@ -129,26 +133,27 @@ public final class SessionDirectory {
     }
 
     /**
-     * Finds the stage that a head asks after; the session need not be open here.
+     * Finds the stage that a head is probing. The session need not be open here.
      *
      * @param sender must be the head of the ticket's route
      */
-    StageLookup probed(SignedTicket wire, int stage, String sender) {
+    StageLookup lookUpForProbe(SignedTicket wire, int stage, String sender) {
         return switch (Tickets.open(wire, keys, clock.earliestUnixMillis())) {
             case Tickets.Refused refused -> new Unauthorized(refused.problem());
-            case Tickets.Expired(SealedTicket sealed, Problem _) -> probed(sealed, stage, sender);
-            case Tickets.Valid(SealedTicket sealed) -> probed(sealed, stage, sender);
+            case Tickets.Expired(SealedTicket sealed, Problem _) ->
+                    lookUpForProbe(sealed, stage, sender);
+            case Tickets.Valid(SealedTicket sealed) -> lookUpForProbe(sealed, stage, sender);
         };
     }
 
-    private StageLookup probed(SealedTicket sealed, int stage, String sender) {
+    private StageLookup lookUpForProbe(SealedTicket sealed, int stage, String sender) {
         Ticket ticket = sealed.ticket();
-        boolean ours =
+        boolean authorized =
                 stage > 0
                         && stage < ticket.stages().size()
                         && ticket.stages().get(stage).workerId().equals(workerId)
                         && ticket.head().workerId().equals(sender);
-        if (!ours) {
+        if (!authorized) {
             return new Unauthorized(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
@@ -158,23 +163,23 @@ public final class SessionDirectory {
         Span span = ticket.stages().get(stage).span();
         Shard shard = shards.get(new ShardKey(ticket.modelId(), span));
         return shard == null
-                ? new StageMissing(sealed, notHere(sealed, span))
+                ? new StageMissing(sealed, shardMissing(sealed, span))
                 : new StageFound(sealed, shard.inbox());
     }
 
     /**
-     * Finds the stage whose place a worker takes in another route and that it may ask for KV.
+     * Finds the local stage whose KV cache is requested by its replacement in a new route.
      *
-     * @param sender must be that stage of the ticket's route
+     * @param sender must be the worker of that stage in the ticket's route
      */
-    StageLookup wanted(SignedTicket wire, int stage, String sender) {
-        SealedTicket sealed = genuine(wire);
-        boolean theirs =
+    StageLookup lookUpForKvRequest(SignedTicket wire, int stage, String sender) {
+        SealedTicket sealed = verifyIgnoringExpiry(wire);
+        boolean authorized =
                 sealed != null
                         && stage > 0
                         && stage < sealed.ticket().stages().size()
                         && sealed.ticket().stages().get(stage).workerId().equals(sender);
-        if (sealed == null || !theirs) {
+        if (sealed == null || !authorized) {
             return new Unauthorized(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
@@ -184,12 +189,12 @@ public final class SessionDirectory {
         Span span = sealed.ticket().stages().get(stage).span();
         Shard shard = shards.get(new ShardKey(sealed.ticket().modelId(), span));
         return shard == null
-                ? new StageMissing(sealed, notHere(sealed, span))
+                ? new StageMissing(sealed, shardMissing(sealed, span))
                 : new StageFound(sealed, shard.inbox());
     }
 
-    /** A ticket that a coordinator has signed, in time or not; null if none has. */
-    @Nullable SealedTicket genuine(SignedTicket wire) {
+    /** Returns the ticket if a coordinator signed it, even if it has expired; otherwise null. */
+    @Nullable SealedTicket verifyIgnoringExpiry(SignedTicket wire) {
         return switch (Tickets.open(wire, keys, clock.earliestUnixMillis())) {
             case Tickets.Refused _ -> null;
             case Tickets.Expired(SealedTicket sealed, Problem _) -> sealed;
@@ -202,29 +207,31 @@ public final class SessionDirectory {
         return switch (Tickets.open(wire, keys, clock.earliestUnixMillis())) {
             case Tickets.Refused refused -> new Invalid(refused.problem());
             case Tickets.Expired(SealedTicket sealed, Problem problem) ->
-                    place(sealed.ticket(), stage, sender)
+                    checkRoute(sealed.ticket(), stage, sender)
                             .<Admission>map(Invalid::new)
                             .orElseGet(() -> new Denied(sealed, problem));
             case Tickets.Valid(SealedTicket sealed) ->
-                    place(sealed.ticket(), stage, sender)
+                    checkRoute(sealed.ticket(), stage, sender)
                             .<Admission>map(Invalid::new)
-                            .orElseGet(() -> enter(sealed, stage, sampling));
+                            .orElseGet(() -> addSession(sealed, stage, sampling));
         };
     }
 
-    /** Why the ticket does not give this worker that stage, or the sender the one before. */
-    private Optional<Problem> place(Ticket ticket, int stage, String sender) {
+    /**
+     * Checks that the ticket assigns this stage to this worker and the previous one to the sender.
+     */
+    private Optional<Problem> checkRoute(Ticket ticket, int stage, String sender) {
         if (stage >= ticket.stages().size()) {
             return Optional.of(
                     Problem.of(Problem.Kind.PROTOCOL, "The route has no stage " + stage + "."));
         }
-        String named = ticket.stages().get(stage).workerId();
-        if (!named.equals(workerId)) {
+        String assignedWorker = ticket.stages().get(stage).workerId();
+        if (!assignedWorker.equals(workerId)) {
             return Optional.of(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
                             "The ticket names worker %s for stage %d; this is worker %s."
-                                    .formatted(named, stage, workerId)));
+                                    .formatted(assignedWorker, stage, workerId)));
         }
         if (stage > 0 && !ticket.stages().get(stage - 1).workerId().equals(sender)) {
             return Optional.of(
@@ -236,41 +243,45 @@ public final class SessionDirectory {
         return Optional.empty();
     }
 
-    private Admission enter(SealedTicket sealed, int stage, @Nullable Sampling sampling) {
+    private Admission addSession(SealedTicket sealed, int stage, @Nullable Sampling sampling) {
         Ticket ticket = sealed.ticket();
         Span span = ticket.stages().get(stage).span();
         Shard shard = shards.get(new ShardKey(ticket.modelId(), span));
         if (shard == null || shard.shape().blockCount() != ticket.blockCount()) {
-            return new Denied(sealed, notHere(sealed, span));
+            return new Denied(sealed, shardMissing(sealed, span));
         }
         if (sampling != null) {
-            Optional<Problem> wrong = SamplingAdapter.check(sampling, shard.shape().vocabulary());
-            if (wrong.isPresent()) {
-                return new Invalid(wrong.get());
+            Optional<Problem> invalid =
+                    SamplingAdapter.check(sampling, shard.shape().vocabularySize());
+            if (invalid.isPresent()) {
+                return new Invalid(invalid.get());
             }
         }
         if (sessions.size() >= maxSessions && !sessions.containsKey(ticket.session())) {
-            return new Denied(sealed, full());
+            return new Denied(sealed, overloaded());
         }
         RingSession session =
                 new RingSession(
                         sealed, stage, shard.shape(), shard.inbox(), clock.monotonicMillis());
-        List<RingSession> left = new ArrayList<>();
-        SessionStages now =
-                sessions.compute(ticket.session(), (_, known) -> entered(known, session, left));
-        left.forEach(SessionDirectory::leave);
-        boolean again = stage > 0 && now.find(ticket.epoch(), session.firstBlock()) != null;
-        return now.all().contains(session) || again
+        List<RingSession> displaced = new ArrayList<>();
+        SessionStages current =
+                sessions.compute(
+                        ticket.session(), (_, existing) -> withStage(existing, session, displaced));
+        displaced.forEach(SessionDirectory::closeDisplaced);
+        boolean reopened = stage > 0 && current.find(ticket.epoch(), session.firstBlock()) != null;
+        return current.all().contains(session) || reopened
                 ? new Admitted(sealed)
-                : new Denied(sealed, goneOn(now.epoch()));
+                : new Denied(sealed, staleEpoch(current.epoch()));
     }
 
     /**
-     * @param left takes the stages whose place it is no more
+     * Adds a stage to a session, unless its epoch is stale or the stage is already open.
+     *
+     * @param displaced receives the stages that are no longer part of the session
      */
-    private static SessionStages entered(
-            @Nullable SessionStages known, RingSession opened, List<RingSession> left) {
-        SessionStages before = known == null ? SessionStages.NONE : known;
+    private static SessionStages withStage(
+            @Nullable SessionStages existing, RingSession opened, List<RingSession> displaced) {
+        SessionStages before = existing == null ? SessionStages.NONE : existing;
         int epoch = opened.ticket.epoch();
         if (before.epoch() > epoch || before.find(epoch, opened.firstBlock()) != null) {
             return before;
@@ -278,34 +289,34 @@ public final class SessionDirectory {
         SessionStages after = before.with(opened);
         for (RingSession session : before.all()) {
             if (after.all().stream().noneMatch(s -> s.inbox.equals(session.inbox))) {
-                left.add(session);
+                displaced.add(session);
             }
         }
         return after;
     }
 
-    /** The newer route goes through another shard of this worker: the old one's KV is freed. */
-    private static void leave(RingSession before) {
-        Ticket old = before.ticket;
-        // Where the mailbox is full the session is dropped when it has been idle.
-        before.inbox.offer(new StageMessage.Close(old.session(), old.epoch()));
+    /** Frees the KV cache of a stage because the new route uses another shard of this worker. */
+    private static void closeDisplaced(RingSession displaced) {
+        Ticket old = displaced.ticket;
+        // If the mailbox is full, the idle timeout drops the session instead.
+        displaced.inbox.offer(new StageMessage.Close(old.session(), old.epoch()));
     }
 
-    private static Problem goneOn(int epoch) {
+    private static Problem staleEpoch(int epoch) {
         return Problem.of(
                 Problem.Kind.UNAUTHORIZED,
                 "The session runs in epoch %d already; this ticket of it is void."
                         .formatted(epoch));
     }
 
-    private Problem notHere(SealedTicket sealed, Span span) {
+    private Problem shardMissing(SealedTicket sealed, Span span) {
         return Problem.of(
                 Problem.Kind.MODEL_INCOMPLETE,
                 "Worker %s does not serve blocks %s of model %s now; ask for a new route."
                         .formatted(workerId, span, sealed.ticket().modelId()));
     }
 
-    private Problem full() {
+    private Problem overloaded() {
         return Problem.of(
                 Problem.Kind.OVERLOADED,
                 "Worker %s has %d sessions open and takes no more; try again later."
@@ -313,23 +324,23 @@ public final class SessionDirectory {
     }
 
     /**
-     * The session if it is open at this worker in exactly this epoch.
+     * Returns the session if it is open on this worker in exactly this epoch; otherwise null.
      *
-     * @param firstBlock of the stage that is meant, or {@link SessionStages#ANY}
+     * @param firstBlock the first block of the target stage, or {@link SessionStages#ANY}
      */
     @Nullable RingSession find(SessionId id, int epoch, int firstBlock) {
-        SessionStages places = sessions.get(id);
-        RingSession session = places == null ? null : places.find(epoch, firstBlock);
+        SessionStages stages = sessions.get(id);
+        RingSession session = stages == null ? null : stages.find(epoch, firstBlock);
         if (session != null) {
             session.lastUsedMillis = clock.monotonicMillis();
         }
         return session;
     }
 
-    /** The ticket of a session that a worker takes part in too, good for longest; null if none. */
-    @Nullable SealedTicket ticketNaming(String peerId) {
+    /** Returns the latest-expiring ticket whose route includes the peer; null if there is none. */
+    @Nullable SealedTicket findTicketFor(String peerId) {
         return sessions.values().stream()
-                .flatMap(places -> places.all().stream())
+                .flatMap(stages -> stages.all().stream())
                 .map(session -> session.sealed)
                 .filter(sealed ->
                         sealed.ticket().stages().stream()
@@ -338,56 +349,55 @@ public final class SessionDirectory {
                 .orElse(null);
     }
 
-    /** The session is over at this worker, its head, unless a later epoch has begun. */
-    public void forget(SessionId id, int epoch) {
-        drop(id, session -> session.stage == 0 && session.ticket.epoch() <= epoch);
+    /** Removes a session whose head is this worker, unless a later epoch has started. */
+    public void remove(SessionId id, int epoch) {
+        removeIf(id, session -> session.stage == 0 && session.ticket.epoch() <= epoch);
     }
 
-    /** The session is over at one stage. */
-    void forget(RingSession over) {
-        drop(over.ticket.session(), over::equals);
+    /** Removes one stage of a session. */
+    void remove(RingSession ended) {
+        removeIf(ended.ticket.session(), ended::equals);
     }
 
     /**
-     * A stage here told another one that the session is over. If that is the one behind it, it is
-     * over here too, unless a later epoch has begun.
+     * Called when a local stage sends a close message. Removes the local stage directly upstream of
+     * the receiver, unless a later epoch has started.
      *
-     * @param firstBlock of the stage that was told
+     * @param firstBlock the first block of the receiving stage
      */
-    void left(SessionId id, int epoch, int firstBlock) {
-        drop(
+    void onCloseSent(SessionId id, int epoch, int firstBlock) {
+        removeIf(
                 id,
                 session ->
                         session.shape.span().end() == firstBlock
                                 && session.ticket.epoch() <= epoch);
     }
 
-    private void drop(SessionId id, Predicate<RingSession> gone) {
-        sessions.computeIfPresent(id, (_, places) -> places.without(gone));
+    private void removeIf(SessionId id, Predicate<RingSession> filter) {
+        sessions.computeIfPresent(id, (_, stages) -> stages.without(filter));
     }
 
-    /** How many sessions are open. */
     public int sessionCount() {
         return sessions.size();
     }
 
-    /** Closes sessions of which nothing was heard for too long, so that their KV is freed. */
-    void sweep() {
-        long oldest = clock.monotonicMillis() - idleMillis;
+    /** Closes idle sessions to free their KV cache. */
+    void closeIdleSessions() {
+        long cutoffMillis = clock.monotonicMillis() - idleMillis;
         for (SessionId id : sessions.keySet()) {
-            drop(
+            removeIf(
                     id,
                     session ->
-                            session.lastUsedMillis < oldest
+                            session.lastUsedMillis < cutoffMillis
                                     && session.inbox.offer(
                                             new StageMessage.Close(id, session.ticket.epoch())));
         }
     }
 
-    /** Tells every stage here that a worker is gone. */
-    void peerLost(String lostWorkerId, String reason) {
+    /** Notifies every local stage that a worker is unreachable. */
+    void onPeerLost(String lostWorkerId, String reason) {
         for (Shard shard : shards.values()) {
-            shard.inbox().peerLost(lostWorkerId, reason);
+            shard.inbox().onPeerLost(lostWorkerId, reason);
         }
     }
 }

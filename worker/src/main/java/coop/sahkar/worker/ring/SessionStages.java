@@ -8,11 +8,11 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The stages that this worker is of one session: one as a rule, several where the route has it so.
- * While a newer route is being opened, some are of the one before.
+ * The stages of one session that run on this worker: usually one, but a route may assign several.
+ * While a new route is being opened, some may still belong to the previous epoch.
  */
 record SessionStages(List<RingSession> all) {
-    /** Whoever does not say which stage a message is for knows of one only. */
+    /** Matches any stage; used when the sender does not specify the target stage. */
     static final int ANY = -1;
 
     static final SessionStages NONE = new SessionStages(List.of());
@@ -21,30 +21,31 @@ record SessionStages(List<RingSession> all) {
         all = List.copyOf(all);
     }
 
-    /** The stage that begins with a block, if it is open in exactly this epoch. */
+    /** Returns the stage that starts at the given block if it is open in exactly this epoch. */
     @Nullable RingSession find(int epoch, int firstBlock) {
         RingSession found = null;
         for (RingSession session : all) {
-            boolean meant = firstBlock == ANY || session.firstBlock() == firstBlock;
-            if (meant && session.ticket.epoch() == epoch) {
+            boolean matches = firstBlock == ANY || session.firstBlock() == firstBlock;
+            if (matches && session.ticket.epoch() == epoch) {
                 found = session;
             }
         }
         return found;
     }
 
-    /** The newest route of which this worker is a stage; 0 for none. */
+    /** Returns the highest epoch among the stages; 0 if there are none. */
     int epoch() {
         return all.stream().mapToInt(session -> session.ticket.epoch()).max().orElse(0);
     }
 
     /**
-     * With a stage of a route that is not older, in place of what that route does not have here.
+     * Returns a copy with a stage of the same or a newer epoch added, and without the stages that
+     * its route does not assign to this worker.
      */
     SessionStages with(RingSession opened) {
         List<RingSession> kept = new ArrayList<>();
         for (RingSession session : all) {
-            if (session.firstBlock() != opened.firstBlock() && staysIn(opened, session)) {
+            if (session.firstBlock() != opened.firstBlock() && isInRouteOf(opened, session)) {
                 kept.add(session);
             }
         }
@@ -52,7 +53,7 @@ record SessionStages(List<RingSession> all) {
         return new SessionStages(kept);
     }
 
-    private static boolean staysIn(RingSession opened, RingSession session) {
+    private static boolean isInRouteOf(RingSession opened, RingSession session) {
         String self = opened.ticket.stages().get(opened.stage).workerId();
         Span span = session.shape.span();
         for (RouteStage stage : opened.ticket.stages()) {
@@ -63,9 +64,9 @@ record SessionStages(List<RingSession> all) {
         return false;
     }
 
-    /** Without some; null when none is left. */
-    @Nullable SessionStages without(Predicate<RingSession> gone) {
-        List<RingSession> left = all.stream().filter(gone.negate()).toList();
-        return left.isEmpty() ? null : new SessionStages(left);
+    /** Returns a copy without the matching stages; null if none remain. */
+    @Nullable SessionStages without(Predicate<RingSession> filter) {
+        List<RingSession> remaining = all.stream().filter(filter.negate()).toList();
+        return remaining.isEmpty() ? null : new SessionStages(remaining);
     }
 }

@@ -24,86 +24,86 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One end of a connection between two workers. It carries messages as {@link MessageFramer} cuts
- * them, and hands over one for each {@link #request}: who does not ask is not read from, and TCP
- * holds the sender back.
+ * One end of a connection between two workers. Carries messages framed by {@link MessageFramer} and
+ * delivers one per {@link #request}. Without a request the socket is not read, so TCP applies
+ * backpressure to the sender.
  *
- * <p>Two things are done without the network's thread, because waking a thread takes longer than
- * the rest of a hop. Whoever sends writes to the socket at once, unless bytes wait already. And
- * while an engine computes the tokens of one session only, it is <em>lent</em> the reading: the
- * network's thread stops watching this socket, and the engine looks for the next message itself.
- * Neither is done where a handler that changes the bytes stands before this one (encryption).
+ * <p>Two fast paths bypass the network thread, because waking a thread takes longer than the rest
+ * of a hop. A sender writes directly to the socket unless bytes are already pending. And while an
+ * engine decodes a single session, it <em>polls</em> the socket itself and the network thread stops
+ * reading it. Both are disabled if a handler that transforms the bytes (TLS) precedes this one.
  */
 final class SocketLink extends ChannelDuplexHandler {
-    /** What a worker that dials says first, ahead of its hello; the last byte is the version. */
+    /** Sent by the connecting worker before its hello. The last byte is the protocol version. */
     static final byte[] PREFACE = {'S', 'A', 'H', 'K', 'A', 'R', 0, 1};
 
     private static final int READ_BYTES = 32 * 1024;
     private static final int WRITE_BYTES = 32 * 1024;
-    private static final long MOST_WAITING_BYTES = 1024 * 1024;
+    private static final long MAX_PENDING_BYTES = 1024 * 1024;
 
-    /** What happens on a link. */
+    /** Receives the events of a link. */
     interface Owner {
-        /** A message that was asked for; on any thread, one call at a time. */
+        /** Delivers a requested message. Called on any thread, but never concurrently. */
         void onMessage(byte[] message);
 
-        /** Bytes that waited are gone: more may be sent. */
+        /** Called when pending bytes have been written and more may be sent. */
         void onReady();
 
-        /** The peer broke the framing; the owner ends the link. */
+        /** Called on a framing error. The owner must close the link. */
         void onViolation(LinkViolation violation);
 
-        /** The connection is over. Told once. */
+        /** Called once when the connection has ended. */
         void onEnd(String reason);
 
-        /** Who is to look for the next message itself; null for the network's thread. */
-        @Nullable StageInbox borrower();
+        /** Returns the stage that polls for the next message; null to use the network thread. */
+        @Nullable StageInbox pollingStage();
     }
 
-    /** Who reads. */
+    /** Which thread reads the socket. */
     private enum ReadMode {
-        /** Nobody; nothing is asked for. */
-        NOBODY,
-        /** The network's thread. */
+        /** No message is requested, so the socket is not read. */
+        NONE,
+        /** The network thread reads. */
         NETWORK,
-        /** An engine. */
-        LENT
+        /** An engine thread polls. */
+        POLLED
     }
 
     private final Time time;
     private final RingOptions options;
-    private final PolledLinks lent;
-    private final Object out = new Object();
-    private @Nullable ByteBuffer scratch; // guarded by out
-    private long waitingBytes; // guarded by out
-    private boolean finishing; // guarded by out
-    private volatile long saidNanos;
+    private final PolledLinks polledLinks;
+    private final Object writeLock = new Object();
+    private @Nullable ByteBuffer scratch; // guarded by writeLock
+    private long pendingBytes; // guarded by writeLock
+    private boolean closing; // guarded by writeLock
+    private volatile long lastWriteNanos;
 
-    private final MessageFramer in = new MessageFramer(); // guarded by this, like all below
-    private ReadMode reading = ReadMode.NOBODY;
-    private boolean wanted;
-    private boolean pumping;
+    private final MessageFramer decoder =
+            new MessageFramer(); // guarded by this, like the fields below
+    private ReadMode readMode = ReadMode.NONE;
+    private boolean messageRequested;
+    private boolean delivering;
     private boolean ended;
-    private boolean asked;
-    private long heardNanos;
-    private @Nullable StageInbox borrower;
+    private boolean readRequested;
+    private long lastReadNanos;
+    private @Nullable StageInbox pollingStage;
 
     private volatile @Nullable Owner owner;
     private volatile @Nullable ChannelHandlerContext context;
-    private volatile @Nullable SocketChannel direct;
+    private volatile @Nullable SocketChannel directSocket;
     private volatile String endReason = "it closed the link";
 
-    SocketLink(RingOptions options, PolledLinks lent, Time time) {
+    SocketLink(RingOptions options, PolledLinks polledLinks, Time time) {
         this.time = time;
         this.options = options;
-        this.lent = lent;
-        this.saidNanos = time.nanoTime();
-        this.heardNanos = saidNanos;
+        this.polledLinks = polledLinks;
+        this.lastWriteNanos = time.nanoTime();
+        this.lastReadNanos = lastWriteNanos;
     }
 
-    /** Says whom messages go to; before anything is sent or asked for. */
-    void own(Owner to) {
-        owner = to;
+    /** Sets the receiver of events. Must be called before sending or requesting a message. */
+    void setOwner(Owner newOwner) {
+        owner = newOwner;
     }
 
     @Override
@@ -113,150 +113,152 @@ final class SocketLink extends ChannelDuplexHandler {
         channel.config().setAutoRead(false);
         if (channel.pipeline().get(SslHandler.class) == null
                 && channel instanceof RingSocket socket) {
-            direct = socket.socket();
+            directSocket = socket.socket();
         }
-        long every = Math.max(1, options.keepAliveMillis() / 2);
-        Runnable beat = () -> ctx.executor().execute(this::beat);
+        long intervalMillis = Math.max(1, options.keepAliveMillis() / 2);
+        Runnable keepAlive = () -> ctx.executor().execute(this::keepAlive);
         cancelOnClose(
                 ctx,
-                time.timer().scheduleWithFixedDelay(beat, every, every, TimeUnit.MILLISECONDS));
+                time.timer()
+                        .scheduleWithFixedDelay(
+                                keepAlive, intervalMillis, intervalMillis, TimeUnit.MILLISECONDS));
     }
 
-    /** A channel whose dial fails is closed without ever becoming active or inactive. */
+    /** Uses the close future, because a channel that fails to connect never becomes inactive. */
     private static void cancelOnClose(ChannelHandlerContext ctx, Future<?> task) {
         var _ = ctx.channel().closeFuture().addListener(_ -> task.cancel(false));
     }
 
-    /** Whose certificate the other end has shown; empty on a link in the open. */
+    /** Returns the identity in the peer's certificate; empty on a plaintext link. */
     Optional<NodeName> peer() {
         ChannelHandlerContext ctx = context;
         SslHandler ssl = ctx == null ? null : ctx.pipeline().get(SslHandler.class);
         return ssl == null ? Optional.empty() : NodeTls.peer(ssl.engine().getSession());
     }
 
-    /** Asks for one message. */
+    /** Requests delivery of one message. */
     void request() {
         synchronized (this) {
-            wanted = true;
+            messageRequested = true;
         }
-        pump();
+        deliver();
     }
 
-    private void pump() {
+    private void deliver() {
         synchronized (this) {
-            if (pumping) {
+            if (delivering) {
                 return;
             }
-            pumping = true;
+            delivering = true;
         }
         while (true) {
             byte[] message;
             synchronized (this) {
-                message = wanted && !ended ? nextOrArm() : null;
+                message = messageRequested && !ended ? nextOrStartReading() : null;
                 if (message == null) {
-                    pumping = false;
+                    delivering = false;
                     return;
                 }
-                wanted = false;
+                messageRequested = false;
             }
-            Owner to = owner;
-            if (to != null) {
-                to.onMessage(message);
+            Owner currentOwner = owner;
+            if (currentOwner != null) {
+                currentOwner.onMessage(message);
             }
         }
     }
 
-    private byte @Nullable [] nextOrArm() {
+    private byte @Nullable [] nextOrStartReading() {
         try {
-            byte[] message = in.next();
+            byte[] message = decoder.next();
             if (message == null) {
-                arm();
+                startReading();
             }
             return message;
         } catch (LinkViolation violation) {
             ended = true;
-            Owner to = owner;
+            Owner currentOwner = owner;
             ChannelHandlerContext ctx = context;
-            if (to != null && ctx != null) {
-                ctx.executor().execute(() -> to.onViolation(violation));
+            if (currentOwner != null && ctx != null) {
+                ctx.executor().execute(() -> currentOwner.onViolation(violation));
             }
             return null;
         }
     }
 
-    private void arm() {
-        if (asked) {
-            return; // the network's thread reads already
+    private void startReading() {
+        if (readRequested) {
+            return; // the network thread is already reading
         }
-        Owner to = owner;
-        StageInbox engine = direct == null || to == null ? null : to.borrower();
+        Owner currentOwner = owner;
+        StageInbox engine =
+                directSocket == null || currentOwner == null ? null : currentOwner.pollingStage();
         if (engine != null) {
-            reading = ReadMode.LENT;
-            if (!engine.equals(borrower)) {
-                borrower = engine;
-                lent.add(this);
-                if (!engine.attentive()) { // it took all links back before it could see this one
-                    toNetwork();
+            readMode = ReadMode.POLLED;
+            if (!engine.equals(pollingStage)) {
+                pollingStage = engine;
+                polledLinks.add(this);
+                if (!engine.isPolling()) { // the engine stopped polling before it saw this link
+                    switchToNetworkThread();
                 }
             }
-        } else if (reading != ReadMode.NETWORK) {
-            toNetwork();
+        } else if (readMode != ReadMode.NETWORK) {
+            switchToNetworkThread();
         }
     }
 
-    private void toNetwork() {
-        if (borrower != null) {
-            borrower = null;
-            lent.remove(this);
+    private void switchToNetworkThread() {
+        if (pollingStage != null) {
+            pollingStage = null;
+            polledLinks.remove(this);
         }
-        reading = ReadMode.NETWORK;
-        heardNanos = time.nanoTime(); // before, nobody listened
-        askNetwork();
+        readMode = ReadMode.NETWORK;
+        lastReadNanos = time.nanoTime(); // the socket was not being read until now
+        requestRead();
     }
 
-    private void askNetwork() {
+    private void requestRead() {
         ChannelHandlerContext ctx = context;
-        if (ctx != null && !asked) {
-            asked = true;
+        if (ctx != null && !readRequested) {
+            readRequested = true;
             ctx.read();
         }
     }
 
-    /** Whether the link is lent to this engine. */
-    synchronized boolean lentTo(StageInbox engine) {
-        return engine.equals(borrower);
+    synchronized boolean isPolledBy(StageInbox engine) {
+        return engine.equals(pollingStage);
     }
 
-    /** The borrower looks for bytes; true if some came. */
+    /** Reads from the socket on the polling engine's thread. Returns true if any bytes arrived. */
     boolean poll() {
         synchronized (this) {
-            SocketChannel socket = direct;
-            if (reading != ReadMode.LENT || socket == null) {
+            SocketChannel socket = directSocket;
+            if (readMode != ReadMode.POLLED || socket == null) {
                 return false;
             }
             int count;
             try {
-                count = socket.read(in.room(READ_BYTES));
+                count = socket.read(decoder.reserve(READ_BYTES));
             } catch (IOException e) {
-                count = -1; // the network's thread will meet it, too, and say so
+                count = -1; // the network thread will hit and report the same error
             }
             if (count < 0) {
-                toNetwork();
+                switchToNetworkThread();
             }
             if (count <= 0) {
                 return false;
             }
-            in.came(count);
-            heardNanos = time.nanoTime();
+            decoder.commit(count);
+            lastReadNanos = time.nanoTime();
         }
-        pump();
+        deliver();
         return true;
     }
 
-    /** The network's thread watches the link again. */
-    synchronized void takeBack() {
-        if (reading == ReadMode.LENT) {
-            toNetwork();
+    /** Returns reading to the network thread. */
+    synchronized void stopPolling() {
+        if (readMode == ReadMode.POLLED) {
+            switchToNetworkThread();
         }
     }
 
@@ -266,11 +268,11 @@ final class SocketLink extends ChannelDuplexHandler {
         try {
             synchronized (this) {
                 int count = bytes.readableBytes();
-                bytes.readBytes(in.room(count));
-                in.came(count);
-                heardNanos = time.nanoTime();
+                bytes.readBytes(decoder.reserve(count));
+                decoder.commit(count);
+                lastReadNanos = time.nanoTime();
                 if (ended) {
-                    in.drop();
+                    decoder.clear();
                 }
             }
         } finally {
@@ -281,56 +283,55 @@ final class SocketLink extends ChannelDuplexHandler {
     @Override
     public void channelReadComplete(ChannelHandlerContext ctx) {
         synchronized (this) {
-            asked = false;
-            reading = ReadMode.NOBODY;
+            readRequested = false;
+            readMode = ReadMode.NONE;
         }
-        pump();
+        deliver();
     }
 
-    /** Whether what is sent goes out soon; if not, {@link Owner#onReady} is told later. */
-    boolean ready() {
-        synchronized (out) {
-            return waitingBytes < MOST_WAITING_BYTES;
+    /** Returns false if too many bytes are pending; {@link Owner#onReady} is then called later. */
+    boolean isWritable() {
+        synchronized (writeLock) {
+            return pendingBytes < MAX_PENDING_BYTES;
         }
     }
 
-    /** Sends a message; on any thread, in the order of the calls. */
+    /** Sends a message. Thread-safe; messages are sent in call order. */
     void send(MessageLite message) {
         int size = message.getSerializedSize();
-        synchronized (out) {
-            ByteBuffer bytes = room(size + MessageFramer.HEADER_BYTES);
+        synchronized (writeLock) {
+            ByteBuffer bytes = writeBuffer(size + MessageFramer.HEADER_BYTES);
             MessageFramer.write(message, size, bytes);
             write(bytes.flip());
         }
     }
 
-    private ByteBuffer room(int bytes) {
+    private ByteBuffer writeBuffer(int bytes) {
         if (bytes > WRITE_BYTES) {
             return ByteBuffer.allocate(bytes);
         }
-        ByteBuffer kept = scratch;
-        if (kept == null) {
-            kept = ByteBuffer.allocate(WRITE_BYTES);
-            scratch = kept;
+        ByteBuffer buffer = scratch;
+        if (buffer == null) {
+            buffer = ByteBuffer.allocate(WRITE_BYTES);
+            scratch = buffer;
         }
-        return kept.clear();
+        return buffer.clear();
     }
 
-    /** Sends what comes ahead of all messages. */
     void sendPreface() {
-        synchronized (out) {
+        synchronized (writeLock) {
             write(ByteBuffer.wrap(PREFACE));
         }
     }
 
     private void write(ByteBuffer bytes) {
         ChannelHandlerContext ctx = context;
-        if (ctx == null || finishing) {
+        if (ctx == null || closing) {
             return;
         }
-        saidNanos = time.nanoTime();
-        SocketChannel socket = direct;
-        if (socket != null && waitingBytes == 0) {
+        lastWriteNanos = time.nanoTime();
+        SocketChannel socket = directSocket;
+        if (socket != null && pendingBytes == 0) {
             try {
                 socket.write(bytes);
             } catch (IOException e) {
@@ -340,42 +341,42 @@ final class SocketLink extends ChannelDuplexHandler {
             }
         }
         if (bytes.hasRemaining()) {
-            int rest = bytes.remaining();
-            waitingBytes += rest;
-            var _ = ctx.writeAndFlush(Unpooled.copiedBuffer(bytes)).addListener(_ -> written(rest));
+            int remaining = bytes.remaining();
+            pendingBytes += remaining;
+            var _ =
+                    ctx.writeAndFlush(Unpooled.copiedBuffer(bytes))
+                            .addListener(_ -> onWritten(remaining));
         }
     }
 
-    private void written(int bytes) {
-        synchronized (out) {
-            waitingBytes -= bytes;
+    private void onWritten(int bytes) {
+        synchronized (writeLock) {
+            pendingBytes -= bytes;
         }
-        Owner to = owner;
-        if (to != null) {
-            to.onReady();
+        Owner currentOwner = owner;
+        if (currentOwner != null) {
+            currentOwner.onReady();
         }
     }
 
-    /** Ends the link in order: what was sent still arrives. */
-    ChannelFuture finish() {
+    /** Closes the link after all sent messages have been written. */
+    ChannelFuture closeGracefully() {
         ChannelHandlerContext ctx = context;
         if (ctx == null) {
             throw new IllegalStateException("a link that was never connected cannot finish");
         }
-        synchronized (out) {
-            finishing = true;
+        synchronized (writeLock) {
+            closing = true;
         }
         synchronized (this) {
             ended = true;
-            reading = ReadMode.NOBODY;
+            readMode = ReadMode.NONE;
         }
         ctx.executor().execute(() -> shutDown(ctx));
         return ctx.channel().closeFuture();
     }
 
-    /**
-     * What is still read is dropped: closing with bytes unread would destroy those on their way.
-     */
+    /** Keeps reading and discarding input: closing with unread bytes would lose data in flight. */
     private void shutDown(ChannelHandlerContext ctx) {
         var _ =
                 ctx.writeAndFlush(Unpooled.EMPTY_BUFFER)
@@ -388,11 +389,11 @@ final class SocketLink extends ChannelDuplexHandler {
                                             }
                                         });
         ctx.channel().config().setAutoRead(true);
-        long closeMillis = time.stretch(RingOptions.CLOSE_MILLIS);
+        long closeMillis = time.stretch(RingOptions.CLOSE_TIMEOUT_MILLIS);
         cancelOnClose(ctx, time.timer().schedule(this::abort, closeMillis, TimeUnit.MILLISECONDS));
     }
 
-    /** Ends the link at once. */
+    /** Closes the link immediately. */
     void abort() {
         ChannelHandlerContext ctx = context;
         if (ctx != null) {
@@ -400,34 +401,34 @@ final class SocketLink extends ChannelDuplexHandler {
         }
     }
 
-    /** Says that we live, and looks whether the peer does. */
-    private void beat() {
+    /** Sends a keepalive if one is due, and aborts the link if the peer has timed out. */
+    private void keepAlive() {
         long now = time.nanoTime();
-        if (now - saidNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis() / 2)) {
-            synchronized (out) {
+        if (now - lastWriteNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis() / 2)) {
+            synchronized (writeLock) {
                 write(ByteBuffer.allocate(MessageFramer.HEADER_BYTES));
             }
         }
-        long most =
+        long timeoutMillis =
                 time.stretch((long) options.keepAliveMillis() + options.keepAliveTimeoutMillis());
         boolean silent;
         synchronized (this) {
             silent =
-                    reading == ReadMode.NETWORK
-                            && now - heardNanos > TimeUnit.MILLISECONDS.toNanos(most);
-            boolean forgotten =
-                    now - heardNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis());
-            if (reading == ReadMode.LENT && forgotten) {
-                toNetwork();
+                    readMode == ReadMode.NETWORK
+                            && now - lastReadNanos > TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
+            boolean pollingStalled =
+                    now - lastReadNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis());
+            if (readMode == ReadMode.POLLED && pollingStalled) {
+                switchToNetworkThread();
             }
         }
         if (silent) {
-            endReason = "it has been silent for %d ms".formatted(most);
+            endReason = "it has been silent for %d ms".formatted(timeoutMillis);
             abort();
         }
     }
 
-    /** Whatever stands behind this in the pipeline has no say any more. */
+    /** Rejects writes from later handlers in the pipeline. */
     @Override
     public void write(ChannelHandlerContext ctx, Object message, ChannelPromise promise) {
         ReferenceCountUtil.release(message);
@@ -444,15 +445,15 @@ final class SocketLink extends ChannelDuplexHandler {
     public void channelInactive(ChannelHandlerContext ctx) {
         synchronized (this) {
             ended = true;
-            if (borrower != null) {
-                borrower = null;
-                lent.remove(this);
+            if (pollingStage != null) {
+                pollingStage = null;
+                polledLinks.remove(this);
             }
         }
 
-        Owner to = owner;
-        if (to != null) {
-            to.onEnd(endReason);
+        Owner currentOwner = owner;
+        if (currentOwner != null) {
+            currentOwner.onEnd(endReason);
         }
     }
 }

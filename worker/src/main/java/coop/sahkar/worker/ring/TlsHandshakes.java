@@ -25,13 +25,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Lets whoever dials show a certificate before anything else is read. Handshakes under way are
- * bounded in number and time, and computed on threads of their own, so that strangers who begin
- * many hold up no link that stands.
+ * Requires a client certificate on inbound connections before anything else is read. Pending
+ * handshakes are limited in number and duration and run on separate threads, so that a flood of
+ * handshakes cannot stall established links.
  */
 final class TlsHandshakes {
-    /** Where the arithmetic of handshakes runs; threads go when there is none. */
-    static final ExecutorService THREADS = threads();
+    /** Runs handshake cryptography; idle threads exit. */
+    static final ExecutorService EXECUTOR = newExecutor();
 
     private static final Logger log = LoggerFactory.getLogger(TlsHandshakes.class);
 
@@ -46,12 +46,12 @@ final class TlsHandshakes {
         this.counters = counters;
     }
 
-    private static ExecutorService threads() {
-        int most = Math.max(2, Runtime.getRuntime().availableProcessors() / 2);
+    private static ExecutorService newExecutor() {
+        int threadCount = Math.max(2, Runtime.getRuntime().availableProcessors() / 2);
         ThreadPoolExecutor pool =
                 new ThreadPoolExecutor(
-                        most,
-                        most,
+                        threadCount,
+                        threadCount,
                         10,
                         TimeUnit.SECONDS,
                         new LinkedBlockingQueue<>(),
@@ -61,81 +61,82 @@ final class TlsHandshakes {
     }
 
     /**
-     * What stands in front until the handshake is done.
+     * Creates the handler that guards the pipeline until the handshake completes.
      *
-     * @param then makes what takes its place, from gRPC's own beginning with the peer's session
+     * @param nextHandler creates its replacement from gRPC's negotiation event, which carries the
+     *     TLS session
      */
-    ChannelHandler before(Function<@Nullable Object, ChannelHandler> then) {
-        return new HandshakeHandler(then);
+    ChannelHandler newHandler(Function<@Nullable Object, ChannelHandler> nextHandler) {
+        return new HandshakeHandler(nextHandler);
     }
 
     private final class HandshakeHandler extends ChannelInboundHandlerAdapter {
-        private final Function<@Nullable Object, ChannelHandler> then;
-        private @Nullable ProtocolNegotiationEvent beginning;
-        private @Nullable SocketAddress counted;
+        private final Function<@Nullable Object, ChannelHandler> nextHandler;
+        private @Nullable ProtocolNegotiationEvent negotiationEvent;
+        private @Nullable SocketAddress pendingPeer;
         private @Nullable Future<?> timeout;
 
-        HandshakeHandler(Function<@Nullable Object, ChannelHandler> then) {
-            this.then = then;
+        HandshakeHandler(Function<@Nullable Object, ChannelHandler> nextHandler) {
+            this.nextHandler = nextHandler;
         }
 
         @Override
         public void handlerAdded(ChannelHandlerContext ctx) {
-            SocketAddress from = ctx.channel().remoteAddress();
-            if (!halfOpen.entered(from)) {
+            SocketAddress remote = ctx.channel().remoteAddress();
+            if (!halfOpen.entered(remote)) {
                 counters.refusedPeers.increment();
                 var _ = ctx.close();
                 return;
             }
-            counted = from;
-            SslHandler handler = tls.newHandler(ctx.alloc(), THREADS);
+            pendingPeer = remote;
+            SslHandler handler = tls.newHandler(ctx.alloc(), EXECUTOR);
             handler.setHandshakeTimeoutMillis(0); // timed below, on the injected clock
             timeout =
                     time.timer()
                             .schedule(
-                                    () -> ctx.executor().execute(() -> timedOut(ctx)),
+                                    () -> ctx.executor().execute(() -> onTimeout(ctx)),
                                     time.stretch(NodeTls.HANDSHAKE_MILLIS),
                                     TimeUnit.MILLISECONDS);
             ctx.pipeline().addBefore(ctx.name(), null, handler);
         }
 
         /** Closing fails the handshake, which counts the peer as refused. */
-        private void timedOut(ChannelHandlerContext ctx) {
-            if (counted != null) {
-                log.info("A handshake with {} timed out", counted);
+        private void onTimeout(ChannelHandlerContext ctx) {
+            if (pendingPeer != null) {
+                log.info("A handshake with {} timed out", pendingPeer);
                 var _ = ctx.close();
             }
         }
 
         @Override
         public void handlerRemoved(ChannelHandlerContext ctx) {
-            done();
+            release();
         }
 
         @Override
         public void channelInactive(ChannelHandlerContext ctx) {
-            done();
+            release();
             ctx.fireChannelInactive();
         }
 
-        private void done() {
+        private void release() {
             if (timeout != null) {
                 timeout.cancel(false);
             }
-            SocketAddress from = counted;
-            if (from != null) {
-                counted = null;
-                halfOpen.left(from);
+            SocketAddress remote = pendingPeer;
+            if (remote != null) {
+                pendingPeer = null;
+                halfOpen.left(remote);
             }
         }
 
         @Override
         public void userEventTriggered(ChannelHandlerContext ctx, Object event) {
-            if (event instanceof ProtocolNegotiationEvent own) {
-                beginning = own;
+            if (event instanceof ProtocolNegotiationEvent negotiation) {
+                negotiationEvent = negotiation;
             } else if (event instanceof SslHandshakeCompletionEvent handshake) {
                 if (handshake.isSuccess()) {
-                    open(ctx);
+                    onSuccess(ctx);
                 } else {
                     counters.refusedPeers.increment();
                     log.info("A handshake failed: {}", handshake.cause().getMessage());
@@ -146,17 +147,18 @@ final class TlsHandshakes {
             }
         }
 
-        private void open(ChannelHandlerContext ctx) {
-            ProtocolNegotiationEvent own = beginning;
+        private void onSuccess(ChannelHandlerContext ctx) {
+            ProtocolNegotiationEvent negotiation = negotiationEvent;
             SslHandler handler = ctx.pipeline().get(SslHandler.class);
-            if (own != null && handler != null) {
-                Attributes known =
-                        InternalProtocolNegotiationEvent.getAttributes(own).toBuilder()
+            if (negotiation != null && handler != null) {
+                Attributes attributes =
+                        InternalProtocolNegotiationEvent.getAttributes(negotiation).toBuilder()
                                 .set(Grpc.TRANSPORT_ATTR_SSL_SESSION, handler.engine().getSession())
                                 .build();
-                own = InternalProtocolNegotiationEvent.withAttributes(own, known);
+                negotiation =
+                        InternalProtocolNegotiationEvent.withAttributes(negotiation, attributes);
             }
-            ctx.pipeline().replace(this, null, then.apply(own));
+            ctx.pipeline().replace(this, null, nextHandler.apply(negotiation));
         }
 
         @Override

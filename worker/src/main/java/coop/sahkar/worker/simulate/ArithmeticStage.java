@@ -18,100 +18,107 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A model made of arithmetic. Each block keeps one number per position, mixed from the number
- * before it, the block's input and the position; so a position that is lost, doubled, misplaced or
- * computed from a wrong input changes every token after it. Cutting the blocks into stages changes
- * nothing.
+ * A mock model based on integer hashing. Each block stores one number per position, derived from
+ * the previous number, the block's input and the position. A position that is lost, duplicated,
+ * misplaced or computed from wrong input therefore changes every later token. The split into stages
+ * does not affect the output.
  *
- * <p>A session with an odd seed has a refrain: seven tokens of eight are what stood {@value
- * #REFRAIN} positions before, so that they can be guessed. Which, again depends on everything.
+ * <p>A session with an odd seed is repetitive, so that draft tokens can be accepted: seven of eight
+ * tokens repeat the token {@value #REPEAT_PERIOD} positions earlier. Which tokens repeat also
+ * depends on the whole history.
  */
 public class ArithmeticStage implements Stage {
-    /** Floats of one hidden state. */
+    /** The number of floats in one hidden state. */
     public static final int WIDTH = 4;
 
-    /** Tokens there are; token 0 ends a generation. */
-    public static final int VOCABULARY = 61;
+    /** The vocabulary size. Token 0 ends a generation. */
+    public static final int VOCABULARY_SIZE = 61;
 
-    /** A session with this seed can choose no token. */
-    public static final long SEED_WITHOUT_CHOICE = -77;
+    /** Sampling throws for a session with this seed. */
+    public static final long FAILING_SEED = -77;
 
-    /** Tokens of a refrain. */
-    public static final int REFRAIN = 11;
+    /** The period, in tokens, of a repetitive session. */
+    public static final int REPEAT_PERIOD = 11;
 
-    /** One token in so many is not what the refrain has. */
-    private static final int NEW_ONE_IN = 8;
+    /** In a repetitive session, one token in this many breaks the pattern. */
+    private static final int NEW_TOKEN_ONE_IN = 8;
 
-    private static final int PIECE_BITS = 16;
+    private static final int BITS_PER_FLOAT = 16;
     private static final ValueLayout.OfFloat FLOAT = ValueLayout.JAVA_FLOAT;
 
-    /** One generation in so many tokens ends by itself. */
-    private static final int ENDS_ONE_IN = 128;
+    /** On average, one token in this many ends the generation. */
+    private static final int EOS_ONE_IN = 128;
 
     private final StageShape shape;
     private final boolean recurrent;
 
-    /** Where the last batch of each sequence began: a recurrent stage can go back there. */
-    private final int[] begun;
+    /**
+     * The position at which each sequence's last batch began; a recurrent stage can roll back to
+     * it.
+     */
+    private final int[] lastBatchStart;
 
     private final List<List<long[]>> kv = new ArrayList<>();
     private final MemorySegment hidden;
     private final MemorySegment logits;
     private int openSamplers;
-    private int parked;
-    private int computed;
+    private int offloadedCount;
+    private int computedRows;
 
-    /** A stage with nothing in its KV. */
+    /** Creates a non-recurrent stage with an empty KV cache. */
     public ArithmeticStage(StageShape shape) {
         this(shape, false);
     }
 
     /**
-     * A stage with nothing in its KV.
+     * Creates a stage with an empty KV cache.
      *
-     * @param recurrent whether it can go back no further than to where the last batch began
+     * @param recurrent if true, the stage can roll back only to the start of the last batch
      */
     public ArithmeticStage(StageShape shape, boolean recurrent) {
         this.shape = shape;
         this.recurrent = recurrent;
-        this.begun = new int[shape.maxSequences()];
+        this.lastBatchStart = new int[shape.maxSequences()];
         for (int i = 0; i < shape.maxSequences(); i++) {
             kv.add(new ArrayList<>());
         }
         long rows = shape.maxRows();
         this.hidden = Arena.ofAuto().allocate(rows * WIDTH * Float.BYTES, 64);
-        long logitRows = shape.tail() ? rows : 1;
-        this.logits = Arena.ofAuto().allocate(logitRows * VOCABULARY * Float.BYTES, 64);
+        long logitRows = shape.isTail() ? rows : 1;
+        this.logits = Arena.ofAuto().allocate(logitRows * VOCABULARY_SIZE * Float.BYTES, 64);
     }
 
-    /** The shape of a shard of such a model. */
+    /** Returns the shape of a shard of this mock model. */
     public static StageShape shape(
             Span span, int blockCount, int kvCells, int maxSequences, int maxRows) {
-        return new StageShape(span, blockCount, WIDTH, VOCABULARY, kvCells, maxSequences, maxRows);
+        return new StageShape(
+                span, blockCount, WIDTH, VOCABULARY_SIZE, kvCells, maxSequences, maxRows);
     }
 
-    /** The tokens that the whole model makes of a prompt, computed without any engine. */
-    public static int[] answer(int blockCount, int[] prompt, long seed, int count) {
+    /**
+     * Returns the reference output of the unsplit model for a prompt, computed without an engine.
+     */
+    public static int[] expectedTokens(int blockCount, int[] prompt, long seed, int count) {
         int length = prompt.length + count;
-        ArithmeticStage whole =
+        ArithmeticStage model =
                 new ArithmeticStage(shape(new Span(0, blockCount), blockCount, length, 1, 1));
         int[] tokens = Arrays.copyOf(prompt, length);
         for (int position = 0; position < length - 1; position++) {
-            long state = whole.step(0, tokens[position], position);
+            long state = model.step(0, tokens[position], position);
             if (position + 1 >= prompt.length) {
-                whole.writeLogits(0, state);
-                tokens[position + 1] = choose(whole.logits(0), position + 1, tokens, seed);
+                model.writeLogits(0, state);
+                tokens[position + 1] = sampleToken(model.logits(0), position + 1, tokens, seed);
             }
         }
         return Arrays.copyOfRange(tokens, prompt.length, length);
     }
 
-    /** Positions in the KV of one sequence. */
+    /** Returns the number of cached positions of one sequence. */
     public int cells(int sequence) {
         return kv.get(sequence).size();
     }
 
-    /** Positions in the KV, over all sequences. */
+    /** Returns the number of cached positions over all sequences. */
     public int usedCells() {
         return kv.stream().mapToInt(List::size).sum();
     }
@@ -121,14 +128,13 @@ public class ArithmeticStage implements Stage {
         return openSamplers;
     }
 
-    /** Sequences whose KV is kept outside of it. */
-    public int parked() {
-        return parked;
+    /** Returns the number of offloaded KV states that have not been closed. */
+    public int offloadedCount() {
+        return offloadedCount;
     }
 
-    /** Rows computed so far. */
-    public int computed() {
-        return computed;
+    public int computedRows() {
+        return computedRows;
     }
 
     @Override
@@ -151,18 +157,18 @@ public class ArithmeticStage implements Stage {
             throw new IllegalStateException("sequences with more than one row in one batch");
         }
         for (int row = 0; row < rows.count(); row++) {
-            begun[rows.sequence[row]] = cells(rows.sequence[row]);
+            lastBatchStart[rows.sequence[row]] = cells(rows.sequence[row]);
         }
         for (int row = 0; row < rows.count(); row++) {
-            long input = shape.head() ? rows.token[row] : read(rows.hiddenOf(row));
+            long input = shape.isHead() ? rows.token[row] : read(rows.hiddenOf(row));
             long output = step(rows.sequence[row], input, rows.position[row]);
-            if (!shape.tail()) {
+            if (!shape.isTail()) {
                 write(row, output);
             } else if (rows.wantLogits[row]) {
                 writeLogits(row, output);
             }
         }
-        computed += rows.count();
+        computedRows += rows.count();
         if (usedCells() > shape.kvCells()) {
             throw new IllegalStateException("more positions than the KV has room for");
         }
@@ -175,7 +181,7 @@ public class ArithmeticStage implements Stage {
 
     @Override
     public MemorySegment logits(int row) {
-        long bytes = (long) VOCABULARY * Float.BYTES;
+        long bytes = (long) VOCABULARY_SIZE * Float.BYTES;
         return logits.asSlice(row * bytes, bytes);
     }
 
@@ -184,10 +190,10 @@ public class ArithmeticStage implements Stage {
         List<long[]> cells = kv.get(sequence);
         int kept = Math.min(position, cells.size());
         if (recurrent && kept < cells.size()) {
-            kept = kept < begun[sequence] ? 0 : begun[sequence];
+            kept = kept < lastBatchStart[sequence] ? 0 : lastBatchStart[sequence];
         }
         cells.subList(kept, cells.size()).clear();
-        begun[sequence] = Math.min(begun[sequence], kept);
+        lastBatchStart[sequence] = Math.min(lastBatchStart[sequence], kept);
         return kept;
     }
 
@@ -201,38 +207,38 @@ public class ArithmeticStage implements Stage {
             return false;
         }
         copy.addAll(kv.get(from).subList(0, end));
-        begun[to] = 0;
+        lastBatchStart[to] = 0;
         return true;
     }
 
     @Override
-    public @Nullable OffloadedKv park(int sequence, long mostBytes) {
+    public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
         List<long[]> cells = kv.get(sequence);
         long bytes = cells.size() * Math.max(bytesPerPosition(), stateBytes());
-        if (cells.isEmpty() || bytes > mostBytes) {
+        if (cells.isEmpty() || bytes > maxBytes) {
             return null;
         }
-        parked++;
-        Offloaded taken = new Offloaded(List.copyOf(cells), bytes);
+        offloadedCount++;
+        Offloaded offloaded = new Offloaded(List.copyOf(cells), bytes);
         cells.clear();
-        return taken;
+        return offloaded;
     }
 
     @Override
-    public boolean unpark(OffloadedKv kept, int sequence) {
+    public boolean restore(OffloadedKv offloaded, int sequence) {
         List<long[]> cells = kv.get(sequence);
         if (!cells.isEmpty()) {
             throw new IllegalStateException("KV is put back over positions");
         }
-        if (usedCells() + kept.positions() > shape.kvCells()) {
+        if (usedCells() + offloaded.positions() > shape.kvCells()) {
             return false;
         }
-        cells.addAll(((Offloaded) kept).cells);
-        begun[sequence] = 0;
+        cells.addAll(((Offloaded) offloaded).cells);
+        lastBatchStart[sequence] = 0;
         return true;
     }
 
-    /** Bytes of one position as it is written. */
+    /** Returns the serialized size of one position. */
     private int stateBytes() {
         return shape.span().length() * Long.BYTES;
     }
@@ -243,13 +249,13 @@ public class ArithmeticStage implements Stage {
     }
 
     @Override
-    public @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces) {
-        long bytes = pieces.stream().mapToLong(ByteBuffer::remaining).sum();
+    public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> chunks) {
+        long bytes = chunks.stream().mapToLong(ByteBuffer::remaining).sum();
         if (positions < 1 || bytes != positions * Math.max(bytesPerPosition(), stateBytes())) {
             return null;
         }
         ByteBuffer all = ByteBuffer.allocate((int) bytes);
-        pieces.forEach(piece -> all.put(piece.duplicate()));
+        chunks.forEach(chunk -> all.put(chunk.duplicate()));
         all.flip();
         List<long[]> cells = new ArrayList<>();
         for (int position = 0; position < positions; position++) {
@@ -259,11 +265,11 @@ public class ArithmeticStage implements Stage {
             }
             cells.add(cell);
         }
-        parked++;
+        offloadedCount++;
         return new Offloaded(cells, bytes);
     }
 
-    /** Memory that a position takes outside the cache. */
+    /** Returns the memory that one offloaded position takes. */
     protected long bytesPerPosition() {
         return (long) shape.span().length() * Long.BYTES;
     }
@@ -288,7 +294,7 @@ public class ArithmeticStage implements Stage {
         }
 
         @Override
-        public ByteBuffer piece(long offset, int length) {
+        public ByteBuffer read(long offset, int length) {
             ByteBuffer all = ByteBuffer.allocate((int) bytes);
             for (long[] cell : cells) {
                 for (long block : cell) {
@@ -300,20 +306,20 @@ public class ArithmeticStage implements Stage {
 
         @Override
         public void close() {
-            parked--;
+            offloadedCount--;
         }
     }
 
     @Override
-    public TokenSampler sampler(Sampling sampling) {
+    public TokenSampler newSampler(Sampling sampling) {
         openSamplers++;
         return new TokenSampler() {
             @Override
             public int sample(MemorySegment logits, int position, int[] history) {
-                if (sampling.seed() == SEED_WITHOUT_CHOICE) {
+                if (sampling.seed() == FAILING_SEED) {
                     throw new IllegalStateException("nothing to choose from");
                 }
-                return choose(logits, position, history, sampling.seed());
+                return sampleToken(logits, position, history, sampling.seed());
             }
 
             @Override
@@ -334,43 +340,44 @@ public class ArithmeticStage implements Stage {
             throw new IllegalStateException(
                     "position %d comes after %d positions".formatted(position, cells.size()));
         }
-        long[] before = position == 0 ? new long[shape.span().length()] : cells.getLast();
-        long[] now = new long[before.length];
-        long flowing = input;
-        for (int block = 0; block < now.length; block++) {
-            int number = shape.span().first() + block;
-            flowing = mix(mix(before[block] * 31 + flowing) + position * 1009L + number);
-            now[block] = flowing;
+        long[] previous = position == 0 ? new long[shape.span().length()] : cells.getLast();
+        long[] current = new long[previous.length];
+        long activation = input;
+        for (int block = 0; block < current.length; block++) {
+            int blockIndex = shape.span().first() + block;
+            activation =
+                    mix(mix(previous[block] * 31 + activation) + position * 1009L + blockIndex);
+            current[block] = activation;
         }
-        cells.add(now);
-        return flowing;
+        cells.add(current);
+        return activation;
     }
 
     private void write(int row, long state) {
         for (int i = 0; i < WIDTH; i++) {
-            long piece = (state >>> (i * PIECE_BITS)) & 0xffff;
-            hidden.setAtIndex(FLOAT, (long) row * WIDTH + i, (float) piece);
+            long bits = (state >>> (i * BITS_PER_FLOAT)) & 0xffff;
+            hidden.setAtIndex(FLOAT, (long) row * WIDTH + i, (float) bits);
         }
     }
 
     private static long read(MemorySegment row) {
         long state = 0;
         for (int i = 0; i < WIDTH; i++) {
-            state |= (long) row.getAtIndex(FLOAT, i) << (i * PIECE_BITS);
+            state |= (long) row.getAtIndex(FLOAT, i) << (i * BITS_PER_FLOAT);
         }
         return state;
     }
 
     private void writeLogits(int row, long state) {
-        for (int token = 0; token < VOCABULARY; token++) {
+        for (int token = 0; token < VOCABULARY_SIZE; token++) {
             long value = mix(state + token) & 0xffffff;
-            logits.setAtIndex(FLOAT, (long) row * VOCABULARY + token, (float) value);
+            logits.setAtIndex(FLOAT, (long) row * VOCABULARY_SIZE + token, (float) value);
         }
     }
 
-    private static int choose(MemorySegment logits, int position, int[] history, long seed) {
+    private static int sampleToken(MemorySegment logits, int position, int[] history, long seed) {
         int best = 0;
-        for (int token = 1; token < VOCABULARY; token++) {
+        for (int token = 1; token < VOCABULARY_SIZE; token++) {
             if (logits.getAtIndex(FLOAT, token) > logits.getAtIndex(FLOAT, best)) {
                 best = token;
             }
@@ -379,15 +386,15 @@ public class ArithmeticStage implements Stage {
         for (int i = 0; i < position; i++) {
             mixed = mixed * 31 + history[i];
         }
-        // Token 0 ends a generation; rarely, so that texts have some length.
+        // Token 0 ends a generation. It is rare, so that outputs have a useful length.
         long salt = mix(mixed);
-        if ((salt & (ENDS_ONE_IN - 1)) == 0) {
+        if ((salt & (EOS_ONE_IN - 1)) == 0) {
             return 0;
         }
-        boolean refrain = (seed & 1) == 1 && position >= REFRAIN;
-        return refrain && Math.floorMod(best + (salt >>> 32), NEW_ONE_IN) != 0
-                ? history[position - REFRAIN]
-                : 1 + (int) Math.floorMod(best + salt, VOCABULARY - 1L);
+        boolean repeating = (seed & 1) == 1 && position >= REPEAT_PERIOD;
+        return repeating && Math.floorMod(best + (salt >>> 32), NEW_TOKEN_ONE_IN) != 0
+                ? history[position - REPEAT_PERIOD]
+                : 1 + (int) Math.floorMod(best + salt, VOCABULARY_SIZE - 1L);
     }
 
     private static long mix(long value) {

@@ -3,11 +3,11 @@ package coop.sahkar.worker.simulate;
 import coop.sahkar.worker.engine.Vocabulary;
 import java.nio.charset.StandardCharsets;
 
-/** Tokens that are small numbers, written as letters; token 0 ends a generation. */
+/** A mock vocabulary that maps each token to one letter. Token 0 ends a generation. */
 public final class LetterVocabulary implements Vocabulary {
     @Override
     public int size() {
-        return ArithmeticStage.VOCABULARY;
+        return ArithmeticStage.VOCABULARY_SIZE;
     }
 
     @Override
@@ -22,7 +22,7 @@ public final class LetterVocabulary implements Vocabulary {
     }
 
     @Override
-    public boolean endsGeneration(int token) {
+    public boolean isEndOfGeneration(int token) {
         return token == 0;
     }
 }

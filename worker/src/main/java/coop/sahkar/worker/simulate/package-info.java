@@ -1,6 +1,6 @@
 /**
- * A model made of arithmetic, in the place of llama.cpp: small enough for thousands of stages in
- * one process, and wrong at once when a position is lost, doubled or misplaced.
+ * An arithmetic mock model that replaces llama.cpp. It is small enough to run thousands of stages
+ * in one process, and its output changes as soon as a position is lost, duplicated or misplaced.
  */
 @NullMarked
 package coop.sahkar.worker.simulate;

@@ -3,15 +3,15 @@ package coop.sahkar.worker.store;
 import java.util.concurrent.CancellationException;
 
 /**
- * Ends a piece of work early. A flag and not an interrupt: an interrupt would close the file
- * channels that other threads write through.
+ * A cancellation token. Uses a flag instead of an interrupt, because an interrupt would close file
+ * channels that other threads are writing to.
  */
 public final class Cancellation {
-    private final Cancellation[] others;
+    private final Cancellation[] parents;
     private volatile boolean cancelled;
 
-    private Cancellation(Cancellation... others) {
-        this.others = others;
+    private Cancellation(Cancellation... parents) {
+        this.parents = parents;
     }
 
     public Cancellation() {
@@ -22,27 +22,27 @@ public final class Cancellation {
         cancelled = true;
     }
 
-    public boolean cancelled() {
-        for (Cancellation other : others) {
-            if (other.cancelled()) {
+    public boolean isCancelled() {
+        for (Cancellation parent : parents) {
+            if (parent.isCancelled()) {
                 return true;
             }
         }
         return cancelled;
     }
 
-    /** Cancelled when this one or {@code other} is. */
+    /** Returns a token that is cancelled when this one or {@code other} is. */
     Cancellation or(Cancellation other) {
         return new Cancellation(this, other);
     }
 
     /**
-     * Ends the work here if it was cancelled.
+     * Aborts the current operation if it has been cancelled.
      *
      * @throws CancellationException if {@link #cancel} was called
      */
-    public void check() {
-        if (cancelled()) {
+    public void throwIfCancelled() {
+        if (isCancelled()) {
             throw new CancellationException("cancelled");
         }
     }

@@ -14,69 +14,71 @@ import tools.jackson.core.JacksonException;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** A chat template that whoever publishes a model gives it: by name, or in a file. */
+/** Loads a chat template that the publisher of a model specifies by name or as a file. */
 public final class ChatTemplateOverride {
-    private static final String TURNS =
+    private static final String SKELETON =
             "{{ bos_token }}{% for message in messages %}"
                     + "{{ BEGIN + message['content'] | trim + END }}{% endfor %}"
                     + "{% if add_generation_prompt %}{{ ANSWER }}{% endif %}";
 
-    private static final SortedMap<String, String> NAMED =
+    private static final SortedMap<String, String> BUILT_IN =
             new TreeMap<>(
                     Map.of(
                             "chatml",
                             ChatTemplate.DEFAULT_SOURCE,
                             "llama3",
-                            turns(
+                            buildTemplate(
                                     "'<|start_header_id|>' + message['role'] + '<|end_header_id|>\\n\\n'",
                                     "'<|eot_id|>'",
                                     "'<|start_header_id|>assistant<|end_header_id|>\\n\\n'"),
                             "gemma",
-                            turns(
+                            buildTemplate(
                                     "'<start_of_turn>' + ('model' if message['role'] == 'assistant' else 'user') + '\\n'",
                                     "'<end_of_turn>\\n'",
                                     "'<start_of_turn>model\\n'"),
                             "phi3",
-                            turns(
+                            buildTemplate(
                                     "'<|' + message['role'] + '|>\\n'",
                                     "'<|end|>\\n'",
                                     "'<|assistant|>\\n'"),
                             "zephyr",
-                            turns(
+                            buildTemplate(
                                     "'<|' + message['role'] + '|>\\n'",
                                     "eos_token + '\\n'",
                                     "'<|assistant|>\\n'")));
 
     private ChatTemplateOverride() {}
 
-    private static String turns(String begin, String end, String answer) {
-        return TURNS.replace("BEGIN", begin).replace("END", end).replace("ANSWER", answer);
+    private static String buildTemplate(String begin, String end, String generationPrompt) {
+        return SKELETON.replace("BEGIN", begin)
+                .replace("END", end)
+                .replace("ANSWER", generationPrompt);
     }
 
     /**
-     * The template's text.
+     * Returns the template source.
      *
-     * @param given a name that is known here, a text file, a {@code tokenizer_config.json}, or a
-     *     GGUF file that brings one
-     * @throws StoreException in a sentence, if it is none of these
+     * @param nameOrPath a built-in template name, a text file, a {@code tokenizer_config.json}, or
+     *     a GGUF file that contains a template
+     * @throws StoreException with a user-facing message, if it is none of these
      */
-    public static String read(String given) throws StoreException {
-        String named = NAMED.get(given.toLowerCase(Locale.ROOT));
-        Path path = Path.of(given);
-        if (named != null && !Files.exists(path)) {
-            return named;
+    public static String read(String nameOrPath) throws StoreException {
+        String builtIn = BUILT_IN.get(nameOrPath.toLowerCase(Locale.ROOT));
+        Path path = Path.of(nameOrPath);
+        if (builtIn != null && !Files.exists(path)) {
+            return builtIn;
         }
         if (!Files.isReadable(path) || Files.isDirectory(path)) {
             throw new StoreException(
                     "%s is neither a file with a chat template nor one of those known by name: %s"
-                            .formatted(given, String.join(", ", NAMED.keySet())));
+                            .formatted(nameOrPath, String.join(", ", BUILT_IN.keySet())));
         }
         try {
-            String text = inFile(path);
+            String text = readFile(path);
             if (text.isBlank()) {
                 throw new StoreException(
                         "%s holds no chat template; take another file, or one of those known by name: %s"
-                                .formatted(path, String.join(", ", NAMED.keySet())));
+                                .formatted(path, String.join(", ", BUILT_IN.keySet())));
             }
             return text;
         } catch (IOException e) {
@@ -84,7 +86,7 @@ public final class ChatTemplateOverride {
         }
     }
 
-    private static String inFile(Path path) throws IOException, StoreException {
+    private static String readFile(Path path) throws IOException, StoreException {
         String name = path.toString().toLowerCase(Locale.ROOT);
         if (name.endsWith(".gguf")) {
             try (GgufFile file = GgufFile.open(path)) {
@@ -92,19 +94,21 @@ public final class ChatTemplateOverride {
             }
         }
         String text = TextFile.read(path);
-        return name.endsWith(".json") ? inJson(path, text) : text;
+        return name.endsWith(".json") ? readJson(path, text) : text;
     }
 
-    /** Of several, the one for plain talk. */
-    private static String inJson(Path path, String text) throws StoreException {
+    /**
+     * Extracts the template from a tokenizer config. If there are several, uses the default one.
+     */
+    private static String readJson(Path path, String text) throws StoreException {
         try {
-            JsonNode said = JsonMapper.builder().build().readTree(text).path("chat_template");
-            for (JsonNode one : said) {
-                if (one.path("name").asString("").equals("default")) {
-                    return one.path("template").asString("");
+            JsonNode templates = JsonMapper.builder().build().readTree(text).path("chat_template");
+            for (JsonNode entry : templates) {
+                if (entry.path("name").asString("").equals("default")) {
+                    return entry.path("template").asString("");
                 }
             }
-            return said.asString("");
+            return templates.asString("");
         } catch (JacksonException e) {
             throw new StoreException(path + " is no JSON; fetch it again", e);
         }

@@ -6,44 +6,45 @@ import coop.sahkar.worker.head.ChatTemplate;
 import java.util.List;
 import java.util.OptionalLong;
 
-/** Chat templates as GGUF files carry them. */
+/** Reads chat templates from GGUF metadata. */
 public final class ChatTemplates {
-    /** What begins each message in the usual template. */
-    private static final String MARK = "<|im_start|>";
+    /** The token that starts each message in ChatML, the default template. */
+    private static final String CHATML_START = "<|im_start|>";
 
     private ChatTemplates() {}
 
     /**
-     * The chat template of a model. One that brings none has the usual one if it knows its tokens.
+     * Returns a model's chat template. A model without one gets ChatML if it has the ChatML tokens.
      *
-     * @param metadata all key-value pairs of the model's file, or of a shard with its tokenizer
+     * @param metadata all key-value pairs of the model file, or of a shard that includes the
+     *     tokenizer
      */
     public static ChatTemplate of(Metadata metadata) {
         return of(metadata, "");
     }
 
     /**
-     * The same.
+     * Returns a model's chat template, or the publisher's override.
      *
-     * @param instead the template that its publisher gave it; empty if none
+     * @param override the template supplied by the publisher; empty if none
      */
-    static ChatTemplate of(Metadata metadata, String instead) {
+    static ChatTemplate of(Metadata metadata, String override) {
         List<MetadataValue> tokens =
-                metadata.sequence("tokenizer.ggml.tokens")
+                metadata.array("tokenizer.ggml.tokens")
                         .map(MetadataValue.ArrayValue::items)
                         .orElse(List.of());
         String source =
-                instead.isEmpty() ? metadata.text("tokenizer.chat_template").orElse("") : instead;
-        if (source.isBlank() && !tokens.contains(new MetadataValue.StringValue(MARK))) {
+                override.isEmpty() ? metadata.text("tokenizer.chat_template").orElse("") : override;
+        if (source.isBlank() && !tokens.contains(new MetadataValue.StringValue(CHATML_START))) {
             return ChatTemplate.none();
         }
         return ChatTemplate.of(
                 source,
-                text(tokens, metadata.whole("tokenizer.ggml.bos_token_id")),
-                text(tokens, metadata.whole("tokenizer.ggml.eos_token_id")));
+                tokenText(tokens, metadata.integer("tokenizer.ggml.bos_token_id")),
+                tokenText(tokens, metadata.integer("tokenizer.ggml.eos_token_id")));
     }
 
-    private static String text(List<MetadataValue> tokens, OptionalLong id) {
+    private static String tokenText(List<MetadataValue> tokens, OptionalLong id) {
         boolean known = id.isPresent() && id.getAsLong() >= 0 && id.getAsLong() < tokens.size();
         return known
                         && tokens.get((int) id.getAsLong())

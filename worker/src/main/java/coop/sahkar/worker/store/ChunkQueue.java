@@ -8,15 +8,15 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Hands the bytes of one download from the transport's thread to the one that writes them. The
- * consumer asks the transport for one more message after each it took, so the queue never holds
- * more than {@link #CAPACITY}.
+ * Passes the chunks of one download from the transport thread to the writing thread. The consumer
+ * requests one message for each that it takes, so the queue never holds more than {@link
+ * #CAPACITY}.
  */
 final class ChunkQueue {
-    /** Messages in flight. */
+    /** Maximum messages in flight. */
     static final int CAPACITY = 4;
 
-    private static final int LOOK_UP_MILLIS = 100;
+    private static final int CANCELLATION_POLL_MILLIS = 100;
 
     private sealed interface Item {}
 
@@ -26,18 +26,18 @@ final class ChunkQueue {
 
     private final BlockingQueue<Item> items = new ArrayBlockingQueue<>(CAPACITY + 2);
 
-    /** From the transport: the next bytes. */
-    void bytes(ByteBuffer bytes) {
+    /** Called by the transport with the next chunk. */
+    void add(ByteBuffer bytes) {
         put(new Bytes(bytes));
     }
 
-    /** From the transport: nothing follows. */
-    void end() {
+    /** Called by the transport at the end of the stream. */
+    void complete() {
         put(new End(null));
     }
 
-    /** From the transport: it broke. */
-    void failed(SourceException failure) {
+    /** Called by the transport on failure. */
+    void fail(SourceException failure) {
         put(new End(failure));
     }
 
@@ -53,16 +53,16 @@ final class ChunkQueue {
     }
 
     /**
-     * The next bytes, or null at the end.
+     * Returns the next chunk, or null at the end of the stream.
      *
-     * @throws SourceException if the transport broke, or was silent for {@code stallMillis}
+     * @throws SourceException if the transport failed or was silent for {@code stallMillis}
      */
     @Nullable ByteBuffer next(long stallMillis, Time time, Cancellation cancellation)
             throws SourceException, InterruptedException {
         long deadline = time.nanoTime() + TimeUnit.MILLISECONDS.toNanos(stallMillis);
         while (time.nanoTime() - deadline < 0) {
-            cancellation.check();
-            Item item = items.poll(LOOK_UP_MILLIS, TimeUnit.MILLISECONDS);
+            cancellation.throwIfCancelled();
+            Item item = items.poll(CANCELLATION_POLL_MILLIS, TimeUnit.MILLISECONDS);
             switch (item) {
                 case null -> {}
                 case Bytes(ByteBuffer bytes) -> {

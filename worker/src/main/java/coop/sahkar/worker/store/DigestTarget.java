@@ -13,36 +13,37 @@ import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Digests a file as it comes, whole and tensor by tensor, and keeps nothing of it. The hub tells
- * the whole file's SHA-256, and so vouches for those of the tensors.
+ * Hashes a streamed file and each of its tensors without storing the data. Matching the hub's
+ * SHA-256 of the whole file also validates the tensor digests.
  */
 final class DigestTarget implements PieceTarget {
-    static final String UNKNOWN = "0".repeat(64);
+    static final String UNKNOWN_SHA256 = "0".repeat(64);
 
     private final Piece file;
     private final List<GgufTensor> tensors;
-    private final LongConsumer more;
+    private final LongConsumer onProgress;
     private final Map<String, TensorSummary> summaries = new TreeMap<>();
-    private MessageDigest whole = Digests.sha256();
+    private MessageDigest fileDigest = Digests.sha256();
     private @Nullable TensorScan scan;
-    private int next;
-    private long have;
+    private int nextTensor;
+    private long bytesReceived;
 
     /**
-     * Has taken nothing yet.
+     * Creates a target for one file.
      *
-     * @param file all of it; its digest is {@link #UNKNOWN} if the hub does not say it
-     * @param tensors that lie in it
-     * @param more hears how many bytes came, or were of no use (less than 0)
+     * @param file the whole file; its digest is {@link #UNKNOWN_SHA256} if the hub provides none
+     * @param tensors the tensors in the file
+     * @param onProgress receives the number of new bytes, or a negative number when bytes are
+     *     discarded
      */
-    DigestTarget(Piece file, List<GgufTensor> tensors, LongConsumer more) {
+    DigestTarget(Piece file, List<GgufTensor> tensors, LongConsumer onProgress) {
         this.file = file;
         this.tensors =
                 tensors.stream().sorted(Comparator.comparingLong(GgufTensor::offset)).toList();
-        this.more = more;
+        this.onProgress = onProgress;
     }
 
-    /** By tensor name. */
+    /** Returns the summaries by tensor name. */
     Map<String, TensorSummary> summaries() {
         return summaries;
     }
@@ -53,48 +54,48 @@ final class DigestTarget implements PieceTarget {
     }
 
     @Override
-    public long have() {
-        return have;
+    public long bytesReceived() {
+        return bytesReceived;
     }
 
     @Override
     public void append(ByteBuffer bytes) {
         int count = bytes.remaining();
-        whole.update(bytes.duplicate());
-        long start = file.offset() + have;
-        while (next < tensors.size()) {
-            GgufTensor one = tensors.get(next);
-            TensorScan current = scan == null ? new TensorScan(one) : scan;
+        fileDigest.update(bytes.duplicate());
+        long start = file.offset() + bytesReceived;
+        while (nextTensor < tensors.size()) {
+            GgufTensor tensor = tensors.get(nextTensor);
+            TensorScan current = scan == null ? new TensorScan(tensor) : scan;
             scan = current;
-            long from = Math.max(one.offset(), start);
-            long end = Math.min(one.offset() + one.bytes(), start + count);
+            long from = Math.max(tensor.offset(), start);
+            long end = Math.min(tensor.offset() + tensor.bytes(), start + count);
             if (from < end) {
-                int at = bytes.position();
-                current.update(bytes.slice(at + (int) (from - start), (int) (end - from)));
+                int base = bytes.position();
+                current.update(bytes.slice(base + (int) (from - start), (int) (end - from)));
             }
-            if (one.offset() + one.bytes() > start + count) {
+            if (tensor.offset() + tensor.bytes() > start + count) {
                 break;
             }
-            summaries.put(one.name(), current.finish());
+            summaries.put(tensor.name(), current.finish());
             scan = null;
-            next++;
+            nextTensor++;
         }
-        have += count;
-        more.accept(count);
+        bytesReceived += count;
+        onProgress.accept(count);
     }
 
     @Override
-    public boolean complete() {
-        String found = Digests.hex(whole);
-        if (file.sha256().equals(UNKNOWN) || file.sha256().equals(found)) {
+    public boolean verify() {
+        String actual = Digests.hex(fileDigest);
+        if (file.sha256().equals(UNKNOWN_SHA256) || file.sha256().equals(actual)) {
             return true;
         }
-        more.accept(-have);
-        whole = Digests.sha256();
+        onProgress.accept(-bytesReceived);
+        fileDigest = Digests.sha256();
         scan = null;
         summaries.clear();
-        next = 0;
-        have = 0;
+        nextTensor = 0;
+        bytesReceived = 0;
         return false;
     }
 }

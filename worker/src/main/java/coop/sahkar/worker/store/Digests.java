@@ -7,9 +7,9 @@ import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 
-/** SHA-256 over parts of files. */
+/** SHA-256 helpers for file ranges. */
 final class Digests {
-    private static final int PART_BYTES = 1 << 20;
+    private static final int BUFFER_BYTES = 1 << 20;
 
     private Digests() {}
 
@@ -26,9 +26,9 @@ final class Digests {
     }
 
     /**
-     * Feeds a part of a file to {@code digest}.
+     * Feeds a range of a file to {@code digest}.
      *
-     * @return how many bytes there were; fewer than {@code bytes} if the file ends before
+     * @return the number of bytes read; less than {@code bytes} if the file ends early
      */
     static long update(
             MessageDigest digest,
@@ -37,16 +37,16 @@ final class Digests {
             long bytes,
             Cancellation cancellation)
             throws IOException {
-        ByteBuffer part = ByteBuffer.allocate((int) Math.min(PART_BYTES, Math.max(1, bytes)));
+        ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(BUFFER_BYTES, Math.max(1, bytes)));
         long done = 0;
         while (done < bytes) {
-            cancellation.check();
-            part.clear().limit((int) Math.min(part.capacity(), bytes - done));
-            int count = channel.read(part, position + done);
+            cancellation.throwIfCancelled();
+            buffer.clear().limit((int) Math.min(buffer.capacity(), bytes - done));
+            int count = channel.read(buffer, position + done);
             if (count < 0) {
                 break;
             }
-            digest.update(part.flip());
+            digest.update(buffer.flip());
             done += count;
         }
         return done;

@@ -4,32 +4,32 @@ import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 
-/** Pumps one download from a transport's queue into a sink, and counts. */
+/** Copies one download from a transport's queue to a sink and checks its length. */
 final class Download {
     private final Time time;
     private final ChunkQueue queue;
-    private final Runnable askForMore;
+    private final Runnable requestNext;
     private final long stallMillis;
 
     /**
-     * Joins a transport's two ends.
+     * Creates a download that reads from {@code queue}.
      *
-     * @param askForMore lets the transport send one more message
+     * @param requestNext requests one more message from the transport
      */
-    Download(ChunkQueue queue, Runnable askForMore, int stallMillis, Time time) {
+    Download(ChunkQueue queue, Runnable requestNext, int stallMillis, Time time) {
         this.time = time;
         this.queue = queue;
-        this.askForMore = askForMore;
+        this.requestNext = requestNext;
         this.stallMillis = time.stretch(stallMillis);
     }
 
     /**
-     * Takes bytes until the transport ends.
+     * Copies bytes until the transport ends.
      *
-     * @param expected how many bytes must come
-     * @return whether all came; false if the sink stopped it
+     * @param expected the exact number of bytes expected
+     * @return true if all bytes arrived; false if the sink stopped the download
      */
-    boolean pump(long expected, Source.Sink sink, Cancellation cancellation)
+    boolean transfer(long expected, Source.Sink sink, Cancellation cancellation)
             throws SourceException, IOException, InterruptedException {
         long received = 0;
         for (ByteBuffer bytes = queue.next(stallMillis, time, cancellation);
@@ -43,7 +43,7 @@ final class Download {
             if (!sink.accept(bytes)) {
                 return false;
             }
-            askForMore.run();
+            requestNext.run();
         }
         if (received < expected) {
             throw new SourceException(

@@ -11,8 +11,8 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * How many bytes of each piece of a partial file are here, one line a step, appended. Nothing in it
- * is believed without a look at the bytes, so it need not be forced to the disk.
+ * An append-only log of how many bytes of each piece of a partial file have been downloaded. The
+ * data is hashed again on resume, so the journal needs no fsync.
  */
 final class DownloadJournal implements AutoCloseable {
     private final BufferedWriter writer;
@@ -21,24 +21,24 @@ final class DownloadJournal implements AutoCloseable {
         this.writer = writer;
     }
 
-    /** Bytes of each piece, by its index, as the journal at {@code path} claims. */
+    /** Returns the recorded byte count of each piece, by piece index. */
     static SortedMap<Integer, Long> read(Path path) throws IOException {
-        SortedMap<Integer, Long> claims = new TreeMap<>();
+        SortedMap<Integer, Long> recorded = new TreeMap<>();
         try {
             for (String line : Files.readAllLines(path, StandardCharsets.ISO_8859_1)) {
                 String[] fields = line.split(" ", 3);
                 if (fields.length == 2) {
-                    claims.put(Integer.parseInt(fields[0]), Long.parseLong(fields[1]));
+                    recorded.put(Integer.parseInt(fields[0]), Long.parseLong(fields[1]));
                 }
             }
         } catch (NoSuchFileException | NumberFormatException e) {
-            return claims;
+            return recorded;
         }
-        return claims;
+        return recorded;
     }
 
-    /** Begins the journal anew with what was found to be true. */
-    static DownloadJournal begin(Path path, SortedMap<Integer, Long> found) throws IOException {
+    /** Replaces the journal with one that holds the verified byte counts. */
+    static DownloadJournal create(Path path, SortedMap<Integer, Long> verified) throws IOException {
         DownloadJournal journal =
                 new DownloadJournal(
                         Files.newBufferedWriter(
@@ -47,14 +47,14 @@ final class DownloadJournal implements AutoCloseable {
                                 StandardOpenOption.CREATE,
                                 StandardOpenOption.TRUNCATE_EXISTING,
                                 StandardOpenOption.WRITE));
-        for (var entry : found.entrySet()) {
-            journal.have(entry.getKey(), entry.getValue());
+        for (var entry : verified.entrySet()) {
+            journal.append(entry.getKey(), entry.getValue());
         }
         return journal;
     }
 
-    /** Piece {@code index} has {@code bytes} bytes here. */
-    synchronized void have(int index, long bytes) throws IOException {
+    /** Records that {@code bytes} bytes of piece {@code index} are downloaded. */
+    synchronized void append(int index, long bytes) throws IOException {
         writer.write(index + " " + bytes + "\n");
         writer.flush();
     }

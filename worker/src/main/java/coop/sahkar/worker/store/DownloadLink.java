@@ -82,7 +82,7 @@ final class DownloadLink {
 
     private void acquire(Cancellation cancellation) throws InterruptedException {
         while (!lock.tryLock(CANCELLATION_POLL_MILLIS, TimeUnit.MILLISECONDS)) {
-            cancellation.check();
+            cancellation.throwIfCancelled();
         }
     }
 }

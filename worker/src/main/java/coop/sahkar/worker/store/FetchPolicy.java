@@ -1,41 +1,42 @@
 package coop.sahkar.worker.store;
 
 /**
- * How patient a fetch is.
+ * Concurrency, timeout and retry settings for downloads.
  *
- * @param parallel pieces fetched at the same time
- * @param stallMillis a source that sends no byte for so long has stalled
- * @param failuresPerSource failures in a row after which a source is given up
- * @param firstBackoffMillis rest of a source after its first failure; doubles with each further one
- * @param maxBackoffMillis longest rest
- * @param judgeAfterMillis how long a source may take before its speed is compared with others'
- * @param tooSlowFactor a source so many times slower than another one is left for it
+ * @param parallelism the number of pieces fetched concurrently
+ * @param stallMillis a source that sends nothing for this long has stalled
+ * @param maxFailuresPerSource consecutive failures after which a source is abandoned
+ * @param firstBackoffMillis the backoff after a source's first failure; doubles with each further
+ *     one
+ * @param maxBackoffMillis the maximum backoff
+ * @param speedCheckAfterMillis how long a read runs before its speed is compared with other sources
+ * @param tooSlowFactor a read switches to another source that is this many times faster
  */
 public record FetchPolicy(
-        int parallel,
+        int parallelism,
         int stallMillis,
-        int failuresPerSource,
+        int maxFailuresPerSource,
         int firstBackoffMillis,
         int maxBackoffMillis,
-        int judgeAfterMillis,
+        int speedCheckAfterMillis,
         int tooSlowFactor) {
 
-    /** For donors' lines: four at once, twenty seconds of silence, five failures. */
+    /** Defaults for home connections: four parallel pieces, a 20 s stall timeout, five failures. */
     public static final FetchPolicy DEFAULT = new FetchPolicy(4, 20_000, 5, 500, 15_000, 3000, 4);
 
     public FetchPolicy {
-        if (parallel < 1
+        if (parallelism < 1
                 || stallMillis < 1
-                || failuresPerSource < 1
+                || maxFailuresPerSource < 1
                 || firstBackoffMillis < 1
                 || maxBackoffMillis < firstBackoffMillis
-                || judgeAfterMillis < 1
+                || speedCheckAfterMillis < 1
                 || tooSlowFactor < 2) {
             throw new IllegalArgumentException("not a fetch policy");
         }
     }
 
-    /** Rest after {@code failures} failures in a row, in milliseconds. */
+    /** Returns the backoff after {@code failures} consecutive failures. */
     long backoffMillis(int failures) {
         int doublings = Math.min(failures - 1, 20);
         return Math.min(maxBackoffMillis, (long) firstBackoffMillis << doublings);

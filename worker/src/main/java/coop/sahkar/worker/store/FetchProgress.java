@@ -1,16 +1,16 @@
 package coop.sahkar.worker.store;
 
-/** Hears how far a fetch is. Called from several threads, often; must not block. */
+/** Receives download progress. Called frequently from several threads; must not block. */
 @FunctionalInterface
 public interface FetchProgress {
-    /** Hears nothing. */
-    FetchProgress SILENT = (done, total) -> {};
+    /** Ignores progress. */
+    FetchProgress NONE = (done, total) -> {};
 
     /**
-     * The fetch has come so far.
+     * Reports the current progress.
      *
-     * @param bytesDone bytes that are here; falls back when a piece turns out to be corrupt
-     * @param bytesTotal bytes the shard has
+     * @param bytesDone the bytes downloaded; decreases if a piece turns out to be corrupt
+     * @param bytesTotal the size of the shard
      */
-    void at(long bytesDone, long bytesTotal);
+    void onProgress(long bytesDone, long bytesTotal);
 }

@@ -5,10 +5,10 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 
-/** Opens files that are to be filled. Tests put a disk behind it that fills up. */
+/** Opens files for writing. Tests substitute an implementation that simulates a full disk. */
 @FunctionalInterface
 interface FileOpener {
-    /** The machine's own disk. */
+    /** Opens files on the real file system. */
     FileOpener DISK =
             path ->
                     FileChannel.open(

@@ -5,26 +5,26 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 
-/** A byte range of an open file, and what has to be done when it is no longer read. */
-record FileRange(FileChannel channel, long position, long bytes, Runnable whenClosed)
+/** A byte range of an open file, with a callback that runs when the range is closed. */
+record FileRange(FileChannel channel, long position, long bytes, Runnable onClose)
         implements TensorCatalog.Handle {
     @Override
     public void read(long offset, ByteBuffer destination) throws IOException {
         if (offset < 0 || offset > bytes - destination.remaining()) {
             throw new IllegalArgumentException("outside the piece");
         }
-        long at = position + offset;
+        long filePosition = position + offset;
         while (destination.hasRemaining()) {
-            int count = channel.read(destination, at);
+            int count = channel.read(destination, filePosition);
             if (count < 0) {
                 throw new EOFException("the file became shorter while it was read");
             }
-            at += count;
+            filePosition += count;
         }
     }
 
     @Override
     public void close() {
-        whenClosed.run();
+        onClose.run();
     }
 }

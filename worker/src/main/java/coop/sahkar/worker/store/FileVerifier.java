@@ -12,55 +12,55 @@ import java.util.TreeMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Looks whether a file that an earlier run completed is still what it was. */
+/** Verifies a file that an earlier run completed. */
 final class FileVerifier {
     private static final Logger LOG = LoggerFactory.getLogger(FileVerifier.class);
 
     private FileVerifier() {}
 
     /**
-     * Checks every piece. A file with damaged pieces becomes a partial one that has the others.
+     * Verifies every piece. A damaged file becomes a partial download that keeps the valid pieces.
      *
-     * @param progress hears what is right so far: on a slow disk this takes minutes
-     * @return whether the file can be used as it is
+     * @param progress receives the bytes verified so far; this takes minutes on a slow disk
+     * @return true if the file is intact
      */
-    static boolean passes(
+    static boolean verify(
             StoredPaths paths,
             ShardLayout layout,
             FetchProgress progress,
             Cancellation cancellation)
             throws IOException {
-        SortedMap<Integer, Long> right = new TreeMap<>();
-        long rightBytes = 0;
-        boolean whole;
-        try (FileChannel channel = FileChannel.open(paths.whole(), StandardOpenOption.READ)) {
+        SortedMap<Integer, Long> validPieces = new TreeMap<>();
+        long validBytes = 0;
+        boolean intact;
+        try (FileChannel channel = FileChannel.open(paths.file(), StandardOpenOption.READ)) {
             for (int i = 0; i < layout.pieces().size(); i++) {
                 ShardLayout.PlacedPiece placed = layout.pieces().get(i);
-                if (isRight(channel, placed, cancellation)) {
-                    right.put(i, placed.piece().bytes());
-                    rightBytes += placed.piece().bytes();
-                    progress.at(rightBytes, layout.pieceBytes());
+                if (isPieceValid(channel, placed, cancellation)) {
+                    validPieces.put(i, placed.piece().bytes());
+                    validBytes += placed.piece().bytes();
+                    progress.onProgress(validBytes, layout.pieceBytes());
                 }
             }
-            whole =
-                    right.size() == layout.pieces().size()
+            intact =
+                    validPieces.size() == layout.pieces().size()
                             && channel.size() == layout.fileBytes()
-                            && literalsAreRight(channel, layout);
+                            && areLiteralsValid(channel, layout);
         }
-        if (whole) {
+        if (intact) {
             return true;
         }
         LOG.warn(
                 "{} is damaged; {} of {} tensors are fetched again",
-                paths.whole(),
-                layout.pieces().size() - right.size(),
+                paths.file(),
+                layout.pieces().size() - validPieces.size(),
                 layout.pieces().size());
-        Files.move(paths.whole(), paths.partial(), StandardCopyOption.REPLACE_EXISTING);
-        DownloadJournal.begin(paths.journal(), right).close();
+        Files.move(paths.file(), paths.partial(), StandardCopyOption.REPLACE_EXISTING);
+        DownloadJournal.create(paths.journal(), validPieces).close();
         return false;
     }
 
-    private static boolean isRight(
+    private static boolean isPieceValid(
             FileChannel channel, ShardLayout.PlacedPiece placed, Cancellation cancellation)
             throws IOException {
         MessageDigest digest = Digests.sha256();
@@ -69,19 +69,19 @@ final class FileVerifier {
         return read == piece.bytes() && Digests.hex(digest).equals(piece.sha256());
     }
 
-    private static boolean literalsAreRight(FileChannel channel, ShardLayout layout)
+    private static boolean areLiteralsValid(FileChannel channel, ShardLayout layout)
             throws IOException {
         for (ShardLayout.Literal literal : layout.literals()) {
-            ByteBuffer found = ByteBuffer.allocate(literal.bytes().remaining());
-            long at = literal.position();
-            while (found.hasRemaining()) {
-                int count = channel.read(found, at);
+            ByteBuffer actual = ByteBuffer.allocate(literal.bytes().remaining());
+            long position = literal.position();
+            while (actual.hasRemaining()) {
+                int count = channel.read(actual, position);
                 if (count < 0) {
                     return false;
                 }
-                at += count;
+                position += count;
             }
-            if (!found.flip().equals(literal.bytes())) {
+            if (!actual.flip().equals(literal.bytes())) {
                 return false;
             }
         }

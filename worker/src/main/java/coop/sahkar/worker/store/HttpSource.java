@@ -20,8 +20,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A web server that holds the published file, or files, and honours {@code Range}. A model hub
- * redirects to signed links: see {@link DownloadLink}.
+ * A web server that hosts the published files and supports {@code Range} requests. A model hub
+ * redirects to signed links; see {@link DownloadLink}.
  */
 final class HttpSource implements Source {
     private static final int PARTIAL_CONTENT = 206;
@@ -36,24 +36,24 @@ final class HttpSource implements Source {
     private final Time time;
     private final String address;
     private final List<Long> partBytes;
-    private final WebClient web;
+    private final WebClient client;
     private final int stallMillis;
 
-    /** By the URL of each part. */
+    /** Keyed by the URL of each part. */
     private final ConcurrentMap<URI, DownloadLink> links = new ConcurrentHashMap<>();
 
     /**
-     * Asks nobody yet.
+     * Creates a source without connecting.
      *
-     * @param address of the file; of a model in several, of any part
-     * @param partBytes how long each file is
-     * @param web is closed with this
+     * @param address the URL of the file, or of any part of a split model
+     * @param partBytes the size of each part
+     * @param client closed together with this source
      */
-    HttpSource(String address, List<Long> partBytes, WebClient web, int stallMillis, Time time) {
+    HttpSource(String address, List<Long> partBytes, WebClient client, int stallMillis, Time time) {
         this.time = time;
         this.address = address;
         this.partBytes = List.copyOf(partBytes);
-        this.web = web;
+        this.client = client;
         this.stallMillis = stallMillis;
     }
 
@@ -62,7 +62,7 @@ final class HttpSource implements Source {
         return address;
     }
 
-    /** A run of bytes in one of the files. */
+    /** A byte range in one of the files. */
     private record Range(URI file, long first, long bytes) {}
 
     @Override
@@ -71,24 +71,27 @@ final class HttpSource implements Source {
         if (piece.bytes() == from) {
             return;
         }
-        Range range = range(piece, from);
+        Range range = rangeOf(piece, from);
         DownloadLink link = links.computeIfAbsent(range.file(), DownloadLink::new);
         int renewals = 0;
         int redirects = 0;
         while (redirects <= WebClient.MAX_REDIRECTS) {
-            URI url = link.get(at -> redirectOf(at, range.file(), cancellation), cancellation);
-            Outcome answered = new Attempt(url, range).run(sink, cancellation);
-            if (answered.redirect() != null) {
+            URI url =
+                    link.get(
+                            candidate -> redirectOf(candidate, range.file(), cancellation),
+                            cancellation);
+            Outcome outcome = new Attempt(url, range).run(sink, cancellation);
+            if (outcome.redirect() != null) {
                 link.onRedirected(url, cancellation);
                 redirects++;
                 continue;
             }
-            boolean linkRefused = answered.refusal() != null && !url.equals(range.file());
-            if (linkRefused) {
+            boolean linkRejected = outcome.error() != null && !url.equals(range.file());
+            if (linkRejected) {
                 link.onRefused(url, cancellation);
             }
-            if (!linkRefused || isTransient(answered.status()) || renewals++ == MAX_RENEWALS) {
-                answered.throwRefusal();
+            if (!linkRejected || isTransient(outcome.status()) || renewals++ == MAX_RENEWALS) {
+                outcome.throwIfFailed();
                 return;
             }
         }
@@ -98,27 +101,27 @@ final class HttpSource implements Source {
 
     private Optional<URI> redirectOf(URI url, URI file, Cancellation cancellation)
             throws SourceException, IOException, InterruptedException {
-        Outcome answered = new Attempt(url, new Range(file, 0, 0)).run(_ -> false, cancellation);
-        answered.throwRefusal();
-        return Optional.ofNullable(answered.redirect());
+        Outcome outcome = new Attempt(url, new Range(file, 0, 0)).run(_ -> false, cancellation);
+        outcome.throwIfFailed();
+        return Optional.ofNullable(outcome.redirect());
     }
 
-    /** Finds the file in which a piece lies. */
-    private Range range(Piece piece, long from) throws SourceException {
+    /** Maps the rest of a piece to a range in the file that contains it. */
+    private Range rangeOf(Piece piece, long from) throws SourceException {
         long first = piece.offset();
         int part = 0;
         while (part < partBytes.size() - 1 && first >= partBytes.get(part)) {
             first -= partBytes.get(part);
             part++;
         }
-        return new Range(web.hub().mirrored(file(part)), first + from, piece.bytes() - from);
+        return new Range(client.hub().mirrored(partUri(part)), first + from, piece.bytes() - from);
     }
 
-    private URI file(int part) throws SourceException {
+    private URI partUri(int part) throws SourceException {
         if (partBytes.size() == 1) {
             return URI.create(address);
         }
-        return ofPart(address, partBytes.size(), part)
+        return partAddress(address, partBytes.size(), part)
                 .map(URI::create)
                 .orElseThrow(() ->
                         new SourceException(
@@ -128,12 +131,12 @@ final class HttpSource implements Source {
     }
 
     /**
-     * The address of a part, made of that of another.
+     * Derives the address of one part of a split model from the address of another.
      *
-     * @param part from 0
-     * @return empty if {@code address} does not end as those of {@code count} parts do
+     * @param part the zero-based part index
+     * @return empty if {@code address} does not have the suffix of a model with {@code count} parts
      */
-    static Optional<String> ofPart(String address, int count, int part) {
+    static Optional<String> partAddress(String address, int count, int part) {
         int query = address.indexOf('?');
         String path = query < 0 ? address : address.substring(0, query);
         return PartName.of(path)
@@ -143,20 +146,20 @@ final class HttpSource implements Source {
 
     @Override
     public void close() {
-        web.close();
+        client.close();
     }
 
-    /** What a server said before the first byte. */
-    private record Outcome(int status, @Nullable URI redirect, @Nullable SourceException refusal) {
-        static final Outcome FINE = new Outcome(OK, null, null);
+    /** The result of a request, as determined from its status and headers. */
+    private record Outcome(int status, @Nullable URI redirect, @Nullable SourceException error) {
+        static final Outcome SUCCESS = new Outcome(OK, null, null);
 
-        boolean refused() {
-            return redirect != null || refusal != null;
+        boolean isRedirectOrError() {
+            return redirect != null || error != null;
         }
 
-        void throwRefusal() throws SourceException {
-            if (refusal != null) {
-                throw refusal;
+        void throwIfFailed() throws SourceException {
+            if (error != null) {
+                throw error;
             }
         }
     }
@@ -165,59 +168,64 @@ final class HttpSource implements Source {
      * One request. For an empty range it has no {@code Range} header, and the body is discarded.
      */
     private final class Attempt {
-        private final URI at;
+        private final URI url;
         private final Range range;
-        private volatile Outcome answered = Outcome.FINE;
+        private volatile Outcome outcome = Outcome.SUCCESS;
 
-        Attempt(URI at, Range range) {
-            this.at = at;
+        Attempt(URI url, Range range) {
+            this.url = url;
             this.range = range;
         }
 
-        /** Pumps the answer into the sink, unless the server sends us away. */
+        /**
+         * Streams the response body into the sink, unless the response is a redirect or an error.
+         */
         Outcome run(Sink sink, Cancellation cancellation)
                 throws SourceException, IOException, InterruptedException {
-            HttpRequest.Builder request = web.request(at);
+            HttpRequest.Builder request = client.newRequest(url);
             if (range.bytes() > 0) {
                 long last = range.first() + range.bytes() - 1;
                 request.header("Range", "bytes=" + range.first() + "-" + last);
             }
             Body body = new Body();
-            CompletableFuture<HttpResponse<Void>> answer =
-                    web.client()
+            CompletableFuture<HttpResponse<Void>> response =
+                    client.httpClient()
                             .sendAsync(
                                     request.build(),
                                     info -> {
-                                        answered = answered(at, range, info);
-                                        body.refused = answered.refused() || range.bytes() == 0;
+                                        outcome = classify(url, range, info);
+                                        body.discard =
+                                                outcome.isRedirectOrError() || range.bytes() == 0;
                                         return body;
                                     });
-            var _ = answer.whenComplete((_, failure) -> body.ended(failure));
+            var _ = response.whenComplete((_, failure) -> body.onFinished(failure));
             try {
-                new Download(body.queue, body::askForMore, stallMillis, time)
-                        .pump(range.bytes(), sink, cancellation);
+                new Download(body.queue, body::requestNext, stallMillis, time)
+                        .transfer(range.bytes(), sink, cancellation);
             } catch (SourceException e) {
-                if (!answered.refused()) {
+                if (!outcome.isRedirectOrError()) {
                     throw e;
                 }
             } finally {
                 body.stop();
-                answer.cancel(true);
+                response.cancel(true);
             }
-            return answered;
+            return outcome;
         }
     }
 
-    private Outcome answered(URI asked, Range range, HttpResponse.ResponseInfo info) {
+    private Outcome classify(URI requested, Range range, HttpResponse.ResponseInfo info) {
         int status = info.statusCode();
-        Optional<URI> next = WebClient.redirect(asked, status, info.headers());
+        Optional<URI> next = WebClient.redirectTarget(requested, status, info.headers());
         if (next.isPresent()) {
             return new Outcome(status, next.get(), null);
         }
         return status == OK && range.bytes() == 0
-                ? Outcome.FINE
+                ? Outcome.SUCCESS
                 : new Outcome(
-                        status, null, refusal(info, range.first(), !asked.equals(range.file())));
+                        status,
+                        null,
+                        errorFor(info, range.first(), !requested.equals(range.file())));
     }
 
     private static boolean isTransient(int status) {
@@ -225,12 +233,12 @@ final class HttpSource implements Source {
     }
 
     /**
-     * Why this answer cannot be used, or null if it can.
+     * Returns the error for an unusable response; null if the response is usable.
      *
-     * @param expires whether another link may be better
+     * @param signedLink true if the URL is a redirect target, so that a fresh link may succeed
      */
-    private @Nullable SourceException refusal(
-            HttpResponse.ResponseInfo info, long first, boolean expires) {
+    private @Nullable SourceException errorFor(
+            HttpResponse.ResponseInfo info, long first, boolean signedLink) {
         int status = info.statusCode();
         if (status == PARTIAL_CONTENT) {
             String range = info.headers().firstValue("Content-Range").orElse("");
@@ -246,32 +254,32 @@ final class HttpSource implements Source {
                     "it ignores byte ranges and would send the whole file; use a server that"
                             + " honours Range");
         }
-        boolean passing = expires || isTransient(status);
+        boolean retryable = signedLink || isTransient(status);
         return new SourceException(
-                passing ? SourceException.Kind.UNAVAILABLE : SourceException.Kind.UNUSABLE,
+                retryable ? SourceException.Kind.UNAVAILABLE : SourceException.Kind.UNUSABLE,
                 "it answered with HTTP status " + status,
-                RetryAfter.asked(info.headers(), time.now()));
+                RetryAfter.parse(info.headers(), time.now()));
     }
 
-    /** The body of one answer, message by message. */
+    /** Feeds a response body into a {@link ChunkQueue}. */
     private static final class Body implements HttpResponse.BodySubscriber<@Nullable Void> {
         private final ChunkQueue queue = new ChunkQueue();
         private final CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
         private final AtomicReference<Flow.@Nullable Subscription> subscription =
                 new AtomicReference<>();
         private volatile boolean stopped;
-        private volatile boolean refused;
+        private volatile boolean discard;
 
         @Override
-        public void onSubscribe(Flow.Subscription given) {
-            if (refused || stopped) {
-                queue.end();
-                given.cancel();
+        public void onSubscribe(Flow.Subscription newSubscription) {
+            if (discard || stopped) {
+                queue.complete();
+                newSubscription.cancel();
                 done.complete(null);
                 return;
             }
-            subscription.set(given);
-            given.request(1);
+            subscription.set(newSubscription);
+            newSubscription.request(1);
         }
 
         @Override
@@ -279,7 +287,7 @@ final class HttpSource implements Source {
             int bytes = items.stream().mapToInt(ByteBuffer::remaining).sum();
             ByteBuffer joined = ByteBuffer.allocate(bytes);
             items.forEach(joined::put);
-            queue.bytes(joined.flip());
+            queue.add(joined.flip());
         }
 
         @Override
@@ -297,30 +305,31 @@ final class HttpSource implements Source {
             return done;
         }
 
-        void askForMore() {
-            Flow.Subscription open = subscription.get();
-            if (open != null) {
-                open.request(1);
+        void requestNext() {
+            Flow.Subscription current = subscription.get();
+            if (current != null) {
+                current.request(1);
             }
         }
 
         void stop() {
             stopped = true;
-            Flow.Subscription open = subscription.get();
-            if (open != null) {
-                open.cancel();
+            Flow.Subscription current = subscription.get();
+            if (current != null) {
+                current.cancel();
             }
         }
 
-        void ended(@Nullable Throwable failure) {
+        void onFinished(@Nullable Throwable failure) {
             if (failure == null) {
-                queue.end();
+                queue.complete();
                 return;
             }
-            String what = failure.getMessage() == null ? failure.toString() : failure.getMessage();
-            queue.failed(
+            String reason =
+                    failure.getMessage() == null ? failure.toString() : failure.getMessage();
+            queue.fail(
                     new SourceException(
-                            SourceException.Kind.UNAVAILABLE, "it broke off: " + what, failure));
+                            SourceException.Kind.UNAVAILABLE, "it broke off: " + reason, failure));
         }
     }
 }

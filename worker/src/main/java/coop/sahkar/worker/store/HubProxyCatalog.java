@@ -8,10 +8,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** Pieces of a model that are fetched from a hub when somebody asks for them, and not kept. */
+/** Serves a model's pieces by fetching them from a hub on demand, without storing them. */
 final class HubProxyCatalog implements ModelOrigin.ServedCatalog {
-    /** What is fetched at once for each who asks. */
-    private static final int STRETCH_BYTES = 4 << 20;
+    /** Bytes fetched at a time for each reader. */
+    private static final int BUFFER_BYTES = 4 << 20;
 
     private final String modelId;
     private final Map<String, Piece> pieces = new LinkedHashMap<>();
@@ -24,25 +24,25 @@ final class HubProxyCatalog implements ModelOrigin.ServedCatalog {
     }
 
     @Override
-    public Optional<Handle> find(String wantedModel, String wantedPiece) {
-        Piece piece = pieces.get(wantedPiece);
-        return piece == null || !wantedModel.equals(modelId)
+    public Optional<Handle> find(String requestedModel, String requestedPiece) {
+        Piece piece = pieces.get(requestedPiece);
+        return piece == null || !requestedModel.equals(modelId)
                 ? Optional.empty()
                 : Optional.of(new ProxiedPiece(piece, fetcher));
     }
 
     @Override
     public void close() {
-        // the fetcher belongs to the model
+        // the fetcher is owned by the RemoteModel
     }
 
-    /** One who reads a piece, mostly from its beginning to its end. */
+    /** A buffered reader of one piece, optimized for sequential reads. */
     private static final class ProxiedPiece implements Handle {
         private final Piece piece;
         private final PieceFetcher fetcher;
-        private final Cancellation over = new Cancellation();
-        private byte[] stretch = new byte[0];
-        private long start;
+        private final Cancellation cancellation = new Cancellation();
+        private byte[] buffer = new byte[0];
+        private long bufferOffset;
 
         ProxiedPiece(Piece piece, PieceFetcher fetcher) {
             this.piece = piece;
@@ -56,40 +56,40 @@ final class HubProxyCatalog implements ModelOrigin.ServedCatalog {
 
         @Override
         public void read(long offset, ByteBuffer destination) throws IOException {
-            long at = offset;
+            long position = offset;
             while (destination.hasRemaining()) {
-                if (at < start || at >= start + stretch.length) {
-                    fetch(at);
+                if (position < bufferOffset || position >= bufferOffset + buffer.length) {
+                    fetch(position);
                 }
-                int from = (int) (at - start);
-                int count = Math.min(destination.remaining(), stretch.length - from);
-                destination.put(stretch, from, count);
-                at += count;
+                int from = (int) (position - bufferOffset);
+                int count = Math.min(destination.remaining(), buffer.length - from);
+                destination.put(buffer, from, count);
+                position += count;
             }
         }
 
         private void fetch(long from) throws IOException {
-            long count = Math.min(STRETCH_BYTES, piece.bytes() - from);
+            long count = Math.min(BUFFER_BYTES, piece.bytes() - from);
             if (count <= 0) {
                 throw new IllegalArgumentException("outside the piece");
             }
             InMemoryTarget target =
                     InMemoryTarget.of(piece.name(), piece.offset() + from, count, new byte[0]);
             try {
-                fetcher.fetch(target, over);
+                fetcher.fetch(target, cancellation);
             } catch (StoreException e) {
                 throw new IOException(e.getMessage(), e);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 throw new InterruptedIOException("passing it on was interrupted");
             }
-            stretch = target.bytes();
-            start = from;
+            buffer = target.bytes();
+            bufferOffset = from;
         }
 
         @Override
         public void close() {
-            over.cancel();
+            cancellation.cancel();
         }
     }
 }

@@ -3,9 +3,9 @@ package coop.sahkar.worker.store;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 
-/** Keeps a run of bytes in memory. Nobody told its digest, so none is checked. */
+/** Collects a byte range in memory. Its digest is unknown, so it is not verified. */
 final class InMemoryTarget implements PieceTarget {
-    private static final String UNKNOWN = "0".repeat(64);
+    private static final String UNKNOWN_SHA256 = "0".repeat(64);
 
     private final Piece piece;
     private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
@@ -15,15 +15,16 @@ final class InMemoryTarget implements PieceTarget {
     }
 
     /**
-     * Takes nothing yet.
+     * Creates a target for a byte range.
      *
-     * @param what the bytes are, as error messages should call it
-     * @param offset of the first, from the beginning of the published file
-     * @param here bytes of it that are known already
+     * @param description the name of the range in error messages
+     * @param offset the offset in the published file
+     * @param prefix the leading bytes that are already downloaded
      */
-    static InMemoryTarget of(String what, long offset, long bytes, byte[] here) {
-        InMemoryTarget target = new InMemoryTarget(new Piece(what, offset, bytes, UNKNOWN));
-        target.bytes.writeBytes(here);
+    static InMemoryTarget of(String description, long offset, long bytes, byte[] prefix) {
+        InMemoryTarget target =
+                new InMemoryTarget(new Piece(description, offset, bytes, UNKNOWN_SHA256));
+        target.bytes.writeBytes(prefix);
         return target;
     }
 
@@ -37,19 +38,19 @@ final class InMemoryTarget implements PieceTarget {
     }
 
     @Override
-    public long have() {
+    public long bytesReceived() {
         return bytes.size();
     }
 
     @Override
-    public void append(ByteBuffer more) {
-        byte[] part = new byte[more.remaining()];
-        more.get(part);
-        bytes.writeBytes(part);
+    public void append(ByteBuffer data) {
+        byte[] chunk = new byte[data.remaining()];
+        data.get(chunk);
+        bytes.writeBytes(chunk);
     }
 
     @Override
-    public boolean complete() {
+    public boolean verify() {
         return true;
     }
 }

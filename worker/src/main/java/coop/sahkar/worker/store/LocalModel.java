@@ -31,9 +31,9 @@ public final class LocalModel implements ModelOrigin {
     }
 
     /**
-     * Opens it.
+     * Opens a model.
      *
-     * @param path of a GGUF file, any part of a split model, or an Ollama manifest
+     * @param path a GGUF file, any part of a split model, or an Ollama manifest
      */
     public static LocalModel open(Path path) throws IOException {
         String fileName = OllamaStore.nameOf(path).orElse(String.valueOf(path.getFileName()));
@@ -81,7 +81,7 @@ public final class LocalModel implements ModelOrigin {
     }
 
     @Override
-    public boolean needed() {
+    public boolean requiresServing() {
         return true;
     }
 

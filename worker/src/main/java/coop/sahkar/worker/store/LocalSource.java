@@ -4,9 +4,11 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Optional;
 
-/** What this machine holds already, for instance in a shard of a neighbouring span. */
+/**
+ * Reads pieces that are already on this machine, for example in the shard of an overlapping span.
+ */
 final class LocalSource implements Source {
-    private static final int PART_BYTES = 1 << 20;
+    private static final int BUFFER_BYTES = 1 << 20;
 
     private final TensorCatalog catalog;
 
@@ -20,7 +22,7 @@ final class LocalSource implements Source {
     }
 
     @Override
-    public boolean local() {
+    public boolean isLocal() {
         return true;
     }
 
@@ -29,37 +31,37 @@ final class LocalSource implements Source {
             throws SourceException, IOException {
         Optional<TensorCatalog.Handle> found = catalog.find(modelId, piece.name());
         if (found.isEmpty()) {
-            throw lacks("it is not held here");
+            throw missingPiece("it is not held here");
         }
-        try (TensorCatalog.Handle held = found.get()) {
-            if (held.bytes() != piece.bytes()) {
-                throw lacks("it is held in another length");
+        try (TensorCatalog.Handle handle = found.get()) {
+            if (handle.bytes() != piece.bytes()) {
+                throw missingPiece("it is held in another length");
             }
-            copy(held, from, sink, cancellation);
+            copy(handle, from, sink, cancellation);
         }
     }
 
     private static void copy(
-            TensorCatalog.Handle held, long from, Sink sink, Cancellation cancellation)
+            TensorCatalog.Handle handle, long from, Sink sink, Cancellation cancellation)
             throws SourceException, IOException {
-        ByteBuffer part = ByteBuffer.allocate(PART_BYTES);
-        for (long at = from; at < held.bytes(); at += part.limit()) {
-            cancellation.check();
-            part.clear().limit((int) Math.min(PART_BYTES, held.bytes() - at));
+        ByteBuffer buffer = ByteBuffer.allocate(BUFFER_BYTES);
+        for (long offset = from; offset < handle.bytes(); offset += buffer.limit()) {
+            cancellation.throwIfCancelled();
+            buffer.clear().limit((int) Math.min(BUFFER_BYTES, handle.bytes() - offset));
             try {
-                held.read(at, part);
+                handle.read(offset, buffer);
             } catch (IOException e) {
                 throw new SourceException(
                         SourceException.Kind.UNUSABLE, "it cannot be read: " + e.getMessage(), e);
             }
-            if (!sink.accept(part.flip())) {
+            if (!sink.accept(buffer.flip())) {
                 return;
             }
         }
     }
 
-    private static SourceException lacks(String why) {
-        return new SourceException(SourceException.Kind.LACKS_PIECE, why);
+    private static SourceException missingPiece(String reason) {
+        return new SourceException(SourceException.Kind.MISSING_PIECE, reason);
     }
 
     @Override

@@ -17,14 +17,14 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 
-/** Manifests as they cross the wire. */
+/** Converts model manifests to and from protobuf. */
 public final class ManifestCodec {
     private static final HexFormat HEX = HexFormat.of();
 
     private ManifestCodec() {}
 
     /**
-     * Writes a manifest down.
+     * Converts a manifest to protobuf.
      *
      * @throws GgufException if it would not pass {@link ManifestValidator}
      */
@@ -40,8 +40,8 @@ public final class ManifestCodec {
                         .setVocabulary(manifest.vocabulary())
                         .setContextLength(manifest.contextLength())
                         .setQuantization(manifest.quantization())
-                        .setGrain(manifest.grain())
-                        .setOldestLlama(manifest.oldestRelease().title())
+                        .setGrain(manifest.granularity())
+                        .setOldestLlama(manifest.minRelease().title())
                         .setGgufVersion(manifest.ggufVersion())
                         .setFileBytes(manifest.fileBytes())
                         .setMetadata(ByteString.copyFrom(manifest.metadata().encoded()))
@@ -67,9 +67,9 @@ public final class ManifestCodec {
     }
 
     /**
-     * Reads and checks a manifest.
+     * Converts a manifest from protobuf and validates it.
      *
-     * @throws GgufException if anything in it is wrong; the sentence says what
+     * @throws GgufException with a user-facing message, if it is invalid
      */
     public static ModelManifest decode(Manifest wire) throws GgufException {
         if (wire.getTensorsCount() > Limits.MAX_TENSORS) {
@@ -103,7 +103,7 @@ public final class ManifestCodec {
                                 wire.getKeyValuesCount()),
                         tensors,
                         wire.getFileBytes());
-        ManifestValidator.require(manifest);
+        ManifestValidator.validate(manifest);
         return manifest;
     }
 

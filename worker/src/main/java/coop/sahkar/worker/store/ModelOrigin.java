@@ -6,12 +6,12 @@ import coop.sahkar.worker.gguf.TensorSummary;
 import java.io.IOException;
 import java.util.List;
 
-/** Where a model is that somebody wants to publish. */
+/** The location of a model that is to be published: a local file or a model hub. */
 public interface ModelOrigin extends AutoCloseable {
-    /** All of it but its tensors' data. */
+    /** Returns the model's header and tensor list, without tensor data. */
     GgufModel model();
 
-    /** Its first file's name; for a model in Ollama's store, its name there. */
+    /** Returns the name of the first file or, for a model in Ollama's store, its Ollama name. */
     String fileName();
 
     /** The name under which the model is published unless another is given. */
@@ -20,26 +20,26 @@ public interface ModelOrigin extends AutoCloseable {
     /**
      * Reads all tensor data once and returns a summary of each tensor, in the model's order.
      *
-     * @param threads that digest it
+     * @param threads the number of hashing threads
      */
     List<TensorSummary> scan(int threads, ProgressListener progress)
             throws IOException, StoreException, InterruptedException;
 
-    /** Where workers can fetch it without this process; empty if nowhere. */
+    /** Returns the addresses from which workers can download the model without this process. */
     List<String> addresses();
 
-    /** Whether some workers can fetch it only through this process. */
-    boolean needed();
+    /** Returns true if some workers can download the model only through this process. */
+    boolean requiresServing();
 
     /**
-     * Gives its pieces to workers, until it is closed.
+     * Opens a catalog that supplies the model's pieces to workers until it is closed.
      *
-     * @param modelId under which it was published
-     * @param pieces what it consists of
+     * @param modelId the ID under which the model is published
+     * @param pieces all pieces of the model
      */
     ServedCatalog serve(String modelId, List<Piece> pieces) throws IOException;
 
-    /** A catalog that holds something open. */
+    /** A catalog that holds resources and must be closed. */
     interface ServedCatalog extends TensorCatalog, AutoCloseable {
         @Override
         void close() throws IOException;

@@ -21,27 +21,24 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
-/**
- * The pool's models, as coordinators know them. Asks one coordinator after the other until one
- * answers.
- */
+/** A client for the coordinators' Models service. Tries each coordinator until one responds. */
 public final class ModelsClient {
-    private static final long PATIENCE_MILLIS = 8_000;
-    private static final long CALL_MILLIS = 9_000;
-    private static final long FIRST_PAUSE_MILLIS = 250;
+    private static final long RETRY_TIMEOUT_MILLIS = 8_000;
+    private static final long CALL_TIMEOUT_MILLIS = 9_000;
+    private static final long INITIAL_BACKOFF_MILLIS = 250;
 
-    /** An uplink slower than this cannot publish. */
-    private static final long SLOWEST_BYTES_PER_MILLI = 100;
+    /** The upload rate assumed for call deadlines. A slower uplink cannot publish. */
+    private static final long MIN_BYTES_PER_MILLI = 100;
 
     private final Time time;
     private final List<String> coordinators;
     private final Transport transport;
 
     /**
-     * Makes no connection yet.
+     * Creates a client without connecting.
      *
-     * @param coordinators host:port each
-     * @param transport how they are dialled
+     * @param coordinators the coordinator addresses as host:port
+     * @param transport how to connect to them
      */
     public ModelsClient(List<String> coordinators, Transport transport, Time time) {
         this.time = time;
@@ -52,18 +49,18 @@ public final class ModelsClient {
     /**
      * Publishes a model.
      *
-     * @throws StoreException if it is refused, or no coordinator answers
+     * @throws StoreException if the request is rejected or no coordinator responds
      */
     PublishReply publish(PublishRequest request) throws StoreException, InterruptedException {
-        long millis = CALL_MILLIS + request.getSerializedSize() / SLOWEST_BYTES_PER_MILLI;
-        return ask("the model cannot be published", millis, stub -> stub.publish(request));
+        long millis = CALL_TIMEOUT_MILLIS + request.getSerializedSize() / MIN_BYTES_PER_MILLI;
+        return callWithRetry(
+                "the model cannot be published", millis, stub -> stub.publish(request));
     }
 
-    /** Ids of the models that have a name. */
-    List<String> named(String name) throws StoreException, InterruptedException {
-        return ask(
+    List<String> findIdsByName(String name) throws StoreException, InterruptedException {
+        return callWithRetry(
                         "the models cannot be listed",
-                        CALL_MILLIS,
+                        CALL_TIMEOUT_MILLIS,
                         stub -> stub.list(ListModelsRequest.getDefaultInstance()))
                 .getModelsList()
                 .stream()
@@ -73,16 +70,16 @@ public final class ModelsClient {
     }
 
     /**
-     * Gets a manifest and checks it.
+     * Fetches and validates a manifest.
      *
-     * @throws StoreException if no coordinator has it, or it is wrong
+     * @throws StoreException if no coordinator has it or it is invalid
      */
     public ModelManifest manifest(String modelId) throws StoreException, InterruptedException {
         GetManifestRequest request = GetManifestRequest.newBuilder().setModelId(modelId).build();
         Manifest wire =
-                ask(
+                callWithRetry(
                         "there is no manifest of " + modelId,
-                        CALL_MILLIS + Limits.MAX_MANIFEST_BYTES / SLOWEST_BYTES_PER_MILLI,
+                        CALL_TIMEOUT_MILLIS + Limits.MAX_MANIFEST_BYTES / MIN_BYTES_PER_MILLI,
                         stub -> stub.getManifest(request));
         try {
             ModelManifest manifest = ManifestCodec.decode(wire);
@@ -98,52 +95,50 @@ public final class ModelsClient {
     }
 
     /**
-     * Goes round the coordinators until one answers. What one of them said tells more than that
-     * another could not be reached.
+     * Tries the coordinators in turn until one succeeds. On failure, reports a coordinator's error
+     * response in preference to a connection error.
      */
-    private <T> T ask(
-            String failure, long callMillis, Function<ModelsGrpc.ModelsBlockingStub, T> question)
+    private <T> T callWithRetry(
+            String errorPrefix, long callMillis, Function<ModelsGrpc.ModelsBlockingStub, T> call)
             throws StoreException, InterruptedException {
-        long began = time.nanoTime();
-        String last = "no coordinator is known";
-        boolean said = false;
-        long pause = FIRST_PAUSE_MILLIS;
+        long startNanos = time.nanoTime();
+        String lastError = "no coordinator is known";
+        boolean gotResponse = false;
+        long backoffMillis = INITIAL_BACKOFF_MILLIS;
         while (!coordinators.isEmpty()) {
             for (String coordinator : coordinators) {
                 try {
-                    return askOne(coordinator, callMillis, question);
+                    return callOne(coordinator, callMillis, call);
                 } catch (StatusRuntimeException e) {
                     boolean unreachable = e.getStatus().getCause() != null;
-                    if (!said || !unreachable) {
-                        last = coordinator + ": " + SpokenStatus.of(e.getStatus());
+                    if (!gotResponse || !unreachable) {
+                        lastError = coordinator + ": " + SpokenStatus.of(e.getStatus());
                     }
-                    said |= !unreachable;
-                    if (!mayPass(e.getStatus())) {
-                        throw new StoreException(failure + ": " + last, e);
+                    gotResponse |= !unreachable;
+                    if (!isRetryable(e.getStatus())) {
+                        throw new StoreException(errorPrefix + ": " + lastError, e);
                     }
                 }
             }
-            long gone = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - began);
-            if (gone + pause > PATIENCE_MILLIS) {
+            long elapsedMillis = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - startNanos);
+            if (elapsedMillis + backoffMillis > RETRY_TIMEOUT_MILLIS) {
                 break;
             }
-            time.sleep(pause, TimeUnit.MILLISECONDS);
-            pause *= 2;
+            time.sleep(backoffMillis, TimeUnit.MILLISECONDS);
+            backoffMillis *= 2;
         }
-        throw new StoreException(failure + ": " + last);
+        throw new StoreException(errorPrefix + ": " + lastError);
     }
 
-    private <T> T askOne(
-            String coordinator,
-            long callMillis,
-            Function<ModelsGrpc.ModelsBlockingStub, T> question) {
+    private <T> T callOne(
+            String coordinator, long callMillis, Function<ModelsGrpc.ModelsBlockingStub, T> call) {
         ManagedChannel channel =
                 transport
                         .to(coordinator, PeerRule.COORDINATOR)
                         .maxInboundMessageSize(Limits.MAX_MANIFEST_BYTES)
                         .build();
         try {
-            return question.apply(
+            return call.apply(
                     ModelsGrpc.newBlockingStub(channel)
                             .withDeadlineAfter(time.stretch(callMillis), TimeUnit.MILLISECONDS));
         } finally {
@@ -151,7 +146,7 @@ public final class ModelsClient {
         }
     }
 
-    private static boolean mayPass(Status status) {
+    private static boolean isRetryable(Status status) {
         return switch (status.getCode()) {
             case UNAVAILABLE, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, UNKNOWN -> true;
             case OK,

@@ -11,52 +11,52 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
-/** Fetches many pieces, a few at a time; the first failure ends it all. */
+/** Fetches pieces with bounded parallelism. The first failure aborts the remaining fetches. */
 final class ParallelFetch {
     private final PieceFetcher fetcher;
-    private final Cancellation outer;
-    private final Cancellation stop = new Cancellation();
+    private final Cancellation callerCancellation;
+    private final Cancellation abort = new Cancellation();
 
     ParallelFetch(PieceFetcher fetcher, Cancellation cancellation) {
         this.fetcher = fetcher;
-        this.outer = cancellation;
+        this.callerCancellation = cancellation;
     }
 
     /**
-     * Fetches all of them.
+     * Fetches all targets.
      *
-     * @throws CancellationException if it was cancelled from outside
+     * @throws CancellationException if the caller cancels
      */
     void run(List<PieceTarget> targets) throws StoreException, IOException, InterruptedException {
-        Queue<PieceTarget> waiting = new ConcurrentLinkedQueue<>(targets);
-        List<Future<?>> workers = new ArrayList<>();
-        try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
-            for (int i = 0; i < Math.min(fetcher.parallel(), targets.size()); i++) {
-                workers.add(threads.submit(() -> drain(waiting)));
+        Queue<PieceTarget> pending = new ConcurrentLinkedQueue<>(targets);
+        List<Future<?>> tasks = new ArrayList<>();
+        try (ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor()) {
+            for (int i = 0; i < Math.min(fetcher.parallelism(), targets.size()); i++) {
+                tasks.add(executor.submit(() -> drain(pending)));
             }
         }
-        outer.check();
-        for (Future<?> worker : workers) {
-            rethrow(worker);
+        callerCancellation.throwIfCancelled();
+        for (Future<?> task : tasks) {
+            rethrow(task);
         }
     }
 
-    private Void drain(Queue<PieceTarget> waiting) throws Exception {
+    private Void drain(Queue<PieceTarget> pending) throws Exception {
         try {
-            for (PieceTarget target = waiting.poll(); target != null; target = waiting.poll()) {
-                fetcher.fetch(target, outer.or(stop));
+            for (PieceTarget target = pending.poll(); target != null; target = pending.poll()) {
+                fetcher.fetch(target, callerCancellation.or(abort));
             }
             return null;
         } catch (Exception e) {
-            stop.cancel();
+            abort.cancel();
             throw e;
         }
     }
 
-    private static void rethrow(Future<?> worker)
+    private static void rethrow(Future<?> task)
             throws StoreException, IOException, InterruptedException {
         try {
-            worker.get();
+            task.get();
         } catch (ExecutionException e) {
             switch (e.getCause()) {
                 case StoreException failure -> throw failure;

@@ -14,8 +14,8 @@ import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * A file that is being fetched. Pieces are written straight to their places, so weights lie on the
- * disk once. What an earlier run left is looked at again, byte for byte, before it counts.
+ * A file that is being downloaded. Pieces are written directly to their final offsets, so the
+ * weights are stored only once. Data from an earlier run is hashed again before it is reused.
  */
 final class PartialFile implements AutoCloseable {
     private static final long JOURNAL_STEP_BYTES = 8L << 20;
@@ -25,31 +25,32 @@ final class PartialFile implements AutoCloseable {
     private final FileChannel channel;
     private final DownloadJournal journal;
     private final FetchProgress progress;
-    private final AtomicLong done = new AtomicLong();
+    private final AtomicLong downloadedBytes = new AtomicLong();
     private final List<PieceWriter> writers = new ArrayList<>();
 
-    /** What an earlier run left of a piece. */
-    private record ResumeState(long have, MessageDigest digest, boolean complete) {
-        static ResumeState look(
+    /** The part of a piece that an earlier run downloaded. */
+    private record ResumeState(long bytesReceived, MessageDigest digest, boolean complete) {
+        static ResumeState inspect(
                 FileChannel channel,
                 ShardLayout.PlacedPiece placed,
-                long claimed,
+                long recordedBytes,
                 Cancellation cancellation)
                 throws IOException {
             MessageDigest digest = Digests.sha256();
             Piece piece = placed.piece();
-            if (claimed <= 0 || claimed > piece.bytes()) {
+            if (recordedBytes <= 0 || recordedBytes > piece.bytes()) {
                 return new ResumeState(0, digest, false);
             }
-            long read = Digests.update(digest, channel, placed.position(), claimed, cancellation);
-            if (read < claimed) {
+            long read =
+                    Digests.update(digest, channel, placed.position(), recordedBytes, cancellation);
+            if (read < recordedBytes) {
                 return new ResumeState(0, Digests.sha256(), false);
             }
             if (read < piece.bytes()) {
                 return new ResumeState(read, digest, false);
             }
-            boolean right = Digests.hex(digest).equals(piece.sha256());
-            return new ResumeState(right ? read : 0, digest, right);
+            boolean valid = Digests.hex(digest).equals(piece.sha256());
+            return new ResumeState(valid ? read : 0, digest, valid);
         }
     }
 
@@ -66,7 +67,7 @@ final class PartialFile implements AutoCloseable {
         this.progress = progress;
     }
 
-    /** Opens or creates it, and checks what is there. */
+    /** Opens or creates the file and verifies any existing data. */
     static PartialFile open(
             StoredPaths paths,
             ShardLayout layout,
@@ -74,24 +75,25 @@ final class PartialFile implements AutoCloseable {
             FetchProgress progress,
             Cancellation cancellation)
             throws IOException {
-        SortedMap<Integer, Long> claims = DownloadJournal.read(paths.journal());
+        SortedMap<Integer, Long> recorded = DownloadJournal.read(paths.journal());
         FileChannel channel = opener.open(paths.partial());
         try {
-            List<ResumeState> rests = new ArrayList<>();
-            SortedMap<Integer, Long> found = new TreeMap<>();
-            long foundBytes = 0;
+            List<ResumeState> states = new ArrayList<>();
+            SortedMap<Integer, Long> verified = new TreeMap<>();
+            long verifiedBytes = 0;
             for (int i = 0; i < layout.pieces().size(); i++) {
-                long claimed = claims.getOrDefault(i, 0L);
-                ResumeState rest =
-                        ResumeState.look(channel, layout.pieces().get(i), claimed, cancellation);
-                rests.add(rest);
-                found.put(i, rest.have());
-                foundBytes += rest.have();
-                progress.at(foundBytes, layout.pieceBytes());
+                long recordedBytes = recorded.getOrDefault(i, 0L);
+                ResumeState state =
+                        ResumeState.inspect(
+                                channel, layout.pieces().get(i), recordedBytes, cancellation);
+                states.add(state);
+                verified.put(i, state.bytesReceived());
+                verifiedBytes += state.bytesReceived();
+                progress.onProgress(verifiedBytes, layout.pieceBytes());
             }
-            DownloadJournal journal = DownloadJournal.begin(paths.journal(), found);
+            DownloadJournal journal = DownloadJournal.create(paths.journal(), verified);
             PartialFile file = new PartialFile(paths, layout, channel, journal, progress);
-            file.adopt(rests);
+            file.resume(states);
             return file;
         } catch (IOException | RuntimeException e) {
             channel.close();
@@ -99,18 +101,18 @@ final class PartialFile implements AutoCloseable {
         }
     }
 
-    private void adopt(List<ResumeState> rests) throws IOException {
-        for (int i = 0; i < rests.size(); i++) {
-            writers.add(new PieceWriter(i, layout.pieces().get(i), rests.get(i)));
-            done.addAndGet(rests.get(i).have());
+    private void resume(List<ResumeState> states) throws IOException {
+        for (int i = 0; i < states.size(); i++) {
+            writers.add(new PieceWriter(i, layout.pieces().get(i), states.get(i)));
+            downloadedBytes.addAndGet(states.get(i).bytesReceived());
         }
         for (ShardLayout.Literal literal : layout.literals()) {
             write(literal.bytes().duplicate(), literal.position());
         }
-        progress.at(done.get(), layout.pieceBytes());
+        progress.onProgress(downloadedBytes.get(), layout.pieceBytes());
     }
 
-    /** The pieces that are not complete. */
+    /** Returns the incomplete pieces. */
     List<PieceTarget> missing() {
         List<PieceTarget> missing = new ArrayList<>();
         for (PieceWriter writer : writers) {
@@ -121,7 +123,7 @@ final class PartialFile implements AutoCloseable {
         return missing;
     }
 
-    /** Puts the complete file on the disk under its own name. */
+    /** Syncs the complete file to disk and renames it to its final name. */
     void finish() throws IOException {
         if (channel.size() < layout.fileBytes()) {
             write(ByteBuffer.allocate(1), layout.fileBytes() - 1);
@@ -131,53 +133,52 @@ final class PartialFile implements AutoCloseable {
         channel.force(true);
         close();
         try {
-            Files.move(paths.partial(), paths.whole(), StandardCopyOption.ATOMIC_MOVE);
+            Files.move(paths.partial(), paths.file(), StandardCopyOption.ATOMIC_MOVE);
         } catch (AtomicMoveNotSupportedException e) {
-            Files.move(paths.partial(), paths.whole(), StandardCopyOption.REPLACE_EXISTING);
+            Files.move(paths.partial(), paths.file(), StandardCopyOption.REPLACE_EXISTING);
         }
         Files.deleteIfExists(paths.journal());
     }
 
-    /** Notes how far every piece is, and closes the file. No writer may be at work. */
+    /** Journals the progress of every piece and closes the file. No writer may be active. */
     @Override
     public void close() throws IOException {
         try (channel;
                 journal) {
             if (channel.isOpen()) {
                 for (PieceWriter writer : writers) {
-                    writer.note();
+                    writer.updateJournal();
                 }
             }
         }
     }
 
     private void write(ByteBuffer bytes, long position) throws IOException {
-        long at = position;
+        long offset = position;
         while (bytes.hasRemaining()) {
-            at += channel.write(bytes, at);
+            offset += channel.write(bytes, offset);
         }
     }
 
-    private void count(long bytes) {
-        progress.at(done.addAndGet(bytes), layout.pieceBytes());
+    private void addProgress(long bytes) {
+        progress.onProgress(downloadedBytes.addAndGet(bytes), layout.pieceBytes());
     }
 
-    /** Writes one piece. */
     private final class PieceWriter implements PieceTarget {
         private final int index;
         private final ShardLayout.PlacedPiece placed;
         private final MessageDigest digest;
-        private long have;
-        private long noted;
+        private long bytesReceived;
+        private long journaledBytes;
         private boolean complete;
 
-        PieceWriter(int index, ShardLayout.PlacedPiece placed, ResumeState rest) {
+        PieceWriter(int index, ShardLayout.PlacedPiece placed, ResumeState state) {
             this.index = index;
             this.placed = placed;
-            this.digest = rest.digest();
-            this.have = rest.have();
-            this.noted = rest.have();
-            this.complete = rest.complete();
+            this.digest = state.digest();
+            this.bytesReceived = state.bytesReceived();
+            this.journaledBytes = state.bytesReceived();
+            this.complete = state.complete();
         }
 
         @Override
@@ -186,37 +187,37 @@ final class PartialFile implements AutoCloseable {
         }
 
         @Override
-        public long have() {
-            return have;
+        public long bytesReceived() {
+            return bytesReceived;
         }
 
         @Override
         public void append(ByteBuffer bytes) throws IOException {
             int count = bytes.remaining();
-            write(bytes.duplicate(), placed.position() + have);
+            write(bytes.duplicate(), placed.position() + bytesReceived);
             digest.update(bytes);
-            have += count;
-            count(count);
-            if (have - noted >= JOURNAL_STEP_BYTES) {
-                note();
+            bytesReceived += count;
+            addProgress(count);
+            if (bytesReceived - journaledBytes >= JOURNAL_STEP_BYTES) {
+                updateJournal();
             }
         }
 
         @Override
-        public boolean complete() throws IOException {
+        public boolean verify() throws IOException {
             complete = Digests.hex(digest).equals(piece().sha256());
             if (!complete) {
-                count(-have);
-                have = 0;
+                addProgress(-bytesReceived);
+                bytesReceived = 0;
             }
-            note();
+            updateJournal();
             return complete;
         }
 
-        void note() throws IOException {
-            if (have != noted) {
-                journal.have(index, have);
-                noted = have;
+        void updateJournal() throws IOException {
+            if (bytesReceived != journaledBytes) {
+                journal.append(index, bytesReceived);
+                journaledBytes = bytesReceived;
             }
         }
     }

@@ -3,20 +3,20 @@ package coop.sahkar.worker.store;
 import java.util.regex.Pattern;
 
 /**
- * A run of bytes of a published file that is fetched and checked as a whole: one tensor's data, or
- * the key-value section.
+ * A byte range of a published file that is fetched and verified as a unit: one tensor's data or the
+ * key-value section.
  *
  * @param name the tensor's name in the manifest; {@link #KEY_VALUES} for the key-value section
- * @param offset first byte, counted from the start of the published file
- * @param bytes length
- * @param sha256 of those bytes, 64 lower-case hex digits
+ * @param offset the offset in the published file
+ * @param bytes the length
+ * @param sha256 the digest of the range as 64 lowercase hex digits
  */
 public record Piece(String name, long offset, long bytes, String sha256) {
-    /** The name of the key-value section; no tensor is called so. */
+    /** The name of the key-value section; no tensor has this name. */
     public static final String KEY_VALUES = "";
 
-    /** How pieces are called that are no tensor but a run of a file. */
-    static final String FILE = "the file ";
+    /** The name prefix of pieces that are plain file ranges instead of tensors. */
+    static final String FILE_PREFIX = "the file ";
 
     private static final Pattern SHA256 = Pattern.compile("[0-9a-f]{64}");
 
@@ -29,11 +29,11 @@ public record Piece(String name, long offset, long bytes, String sha256) {
         }
     }
 
-    /** As error messages call it. */
-    public String described() {
+    /** Returns the piece's name for error messages. */
+    public String description() {
         if (name.isEmpty()) {
             return "the key-value section";
         }
-        return name.startsWith(FILE) ? name : "tensor " + name;
+        return name.startsWith(FILE_PREFIX) ? name : "tensor " + name;
     }
 }

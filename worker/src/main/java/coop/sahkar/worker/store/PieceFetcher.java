@@ -8,52 +8,51 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Fetches pieces of one model from its sources: goes on from what is here, moves to another source
- * when one fails, stalls, is slow or lies, and gives up when nobody is left. Safe for use by many
- * threads.
+ * Fetches pieces of one model from its sources. Resumes partial pieces and switches source when one
+ * fails, stalls, is slow or sends corrupt data. Fails when no source is left. Thread-safe.
  */
 final class PieceFetcher implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PieceFetcher.class);
-    private static final long NAP_MILLIS = 50;
+    private static final long CANCELLATION_POLL_MILLIS = 50;
 
     private final Time time;
     private final String modelId;
     private final List<Source> sources;
     private final FetchPolicy policy;
-    private final SourceSelector board;
+    private final SourceSelector selector;
 
     PieceFetcher(String modelId, List<Source> sources, FetchPolicy policy, Time time) {
         this.time = time;
         this.modelId = modelId;
         this.sources = List.copyOf(sources);
         this.policy = policy;
-        this.board = new SourceSelector(this.sources, policy, time.timeoutFactor());
+        this.selector = new SourceSelector(this.sources, policy, time.timeoutFactor());
     }
 
-    /** How many pieces to fetch at once. */
-    int parallel() {
-        return policy.parallel();
+    int parallelism() {
+        return policy.parallelism();
     }
 
     /**
-     * Brings what {@code target} lacks.
+     * Fetches the bytes that {@code target} is missing.
      *
-     * @throws StoreException if nobody is left who could give it
-     * @throws IOException from the target
+     * @throws StoreException if no remaining source can supply them
+     * @throws IOException if the target throws it
      */
     void fetch(PieceTarget target, Cancellation cancellation)
             throws StoreException, IOException, InterruptedException {
         Piece piece = target.piece();
         while (true) {
-            cancellation.check();
-            switch (board.choose(piece, time.nanoTime())) {
-                case SourceSelector.Choice.Exhausted(String why) ->
+            cancellation.throwIfCancelled();
+            switch (selector.choose(piece, time.nanoTime())) {
+                case SourceSelector.Choice.Exhausted(String reason) ->
                         throw new StoreException(
                                 "%s of %s cannot be fetched: %s"
-                                        .formatted(piece.described(), modelId, why));
-                case SourceSelector.Choice.Wait(long untilNanos) -> rest(untilNanos, cancellation);
+                                        .formatted(piece.description(), modelId, reason));
+                case SourceSelector.Choice.Wait(long untilNanos) ->
+                        sleepUntil(untilNanos, cancellation);
                 case SourceSelector.Choice.Use(Source source) -> {
-                    if (ask(source, target, cancellation)) {
+                    if (tryFetch(source, target, cancellation)) {
                         return;
                     }
                 }
@@ -61,70 +60,80 @@ final class PieceFetcher implements AutoCloseable {
         }
     }
 
-    private void rest(long untilNanos, Cancellation cancellation) throws InterruptedException {
-        for (long left = untilNanos - time.nanoTime();
-                left > 0;
-                left = untilNanos - time.nanoTime()) {
-            cancellation.check();
+    private void sleepUntil(long untilNanos, Cancellation cancellation)
+            throws InterruptedException {
+        for (long remainingNanos = untilNanos - time.nanoTime();
+                remainingNanos > 0;
+                remainingNanos = untilNanos - time.nanoTime()) {
+            cancellation.throwIfCancelled();
             time.sleep(
-                    Math.min(left, TimeUnit.MILLISECONDS.toNanos(NAP_MILLIS)),
+                    Math.min(
+                            remainingNanos,
+                            TimeUnit.MILLISECONDS.toNanos(CANCELLATION_POLL_MILLIS)),
                     TimeUnit.NANOSECONDS);
         }
     }
 
-    /** Whether the piece is complete now. */
-    private boolean ask(Source source, PieceTarget target, Cancellation cancellation)
+    /** Reads from one source and returns true if the piece is then complete and valid. */
+    private boolean tryFetch(Source source, PieceTarget target, Cancellation cancellation)
             throws IOException, InterruptedException {
-        long from = target.have();
-        long began = time.nanoTime();
+        long from = target.bytesReceived();
+        long startNanos = time.nanoTime();
         SourceException failure = null;
         try {
             source.read(modelId, target.piece(), from, sink(source, target), cancellation);
         } catch (SourceException e) {
             failure = e;
         } finally {
-            board.ended(source, target.have() - from, time.nanoTime() - began);
+            selector.onReadEnded(
+                    source, target.bytesReceived() - from, time.nanoTime() - startNanos);
         }
         if (failure != null) {
-            note(source, target.piece(), failure);
+            recordFailure(source, target.piece(), failure);
         }
-        return target.have() == target.piece().bytes() && checked(source, target, from == 0);
+        return target.bytesReceived() == target.piece().bytes()
+                && verify(source, target, from == 0);
     }
 
     private Source.Sink sink(Source source, PieceTarget target) {
-        long from = target.have();
-        long began = time.nanoTime();
+        long from = target.bytesReceived();
+        long startNanos = time.nanoTime();
         return bytes -> {
             target.append(bytes);
             long now = time.nanoTime();
-            boolean leave =
-                    target.have() < target.piece().bytes()
-                            && board.tooSlow(
-                                    source, target.piece(), target.have() - from, now - began, now);
-            return !leave;
+            boolean switchSource =
+                    target.bytesReceived() < target.piece().bytes()
+                            && selector.isTooSlow(
+                                    source,
+                                    target.piece(),
+                                    target.bytesReceived() - from,
+                                    now - startNanos,
+                                    now);
+            return !switchSource;
         };
     }
 
-    private void note(Source source, Piece piece, SourceException failure) {
-        String why = String.valueOf(failure.getMessage());
-        LOG.debug("{} from {}: {}", piece.described(), source.address(), why);
+    private void recordFailure(Source source, Piece piece, SourceException failure) {
+        String reason = String.valueOf(failure.getMessage());
+        LOG.debug("{} from {}: {}", piece.description(), source.address(), reason);
         switch (failure.kind()) {
-            case UNAVAILABLE -> board.failed(source, why, failure.rest(), time.nanoTime());
-            case LACKS_PIECE -> board.lacks(source, piece);
-            case UNUSABLE -> board.giveUp(source, why);
+            case UNAVAILABLE ->
+                    selector.onFailure(source, reason, failure.retryAfter(), time.nanoTime());
+            case MISSING_PIECE -> selector.onMissingPiece(source, piece);
+            case UNUSABLE -> selector.abandon(source, reason);
         }
     }
 
-    /** A source is blamed for wrong bytes only if it sent all of them. */
-    private boolean checked(Source source, PieceTarget target, boolean sentAll) throws IOException {
-        if (target.complete()) {
-            board.succeeded(source);
+    /** Verifies the piece. A source is blamed for a mismatch only if it sent every byte. */
+    private boolean verify(Source source, PieceTarget target, boolean sentAll) throws IOException {
+        if (target.verify()) {
+            selector.onSuccess(source);
             return true;
         }
         if (sentAll) {
-            String why = "it sent other bytes for %s than the manifest promises";
-            LOG.warn("{}: {}", source.address(), why.formatted(target.piece().described()));
-            board.giveUp(source, why.formatted(target.piece().described()));
+            String reason = "it sent other bytes for %s than the manifest promises";
+            LOG.warn("{}: {}", source.address(), reason.formatted(target.piece().description()));
+            selector.abandon(source, reason.formatted(target.piece().description()));
         }
         return false;
     }

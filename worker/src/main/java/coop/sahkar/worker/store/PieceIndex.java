@@ -4,15 +4,15 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * The list of pieces that stands beside a stored file, as text: a first line with the file's
- * length, then one line a piece: index of its first byte, offset in the published file, length,
- * SHA-256 and name.
+ * The text index kept next to a stored file. The first line holds the file's length. Each further
+ * line describes one piece: offset in this file, offset in the published file, length, SHA-256 and
+ * name.
  */
 final class PieceIndex {
-    private static final String TITLE = "sahkar pieces 1";
+    private static final String HEADER = "sahkar pieces 1";
 
-    /** On the line of a piece; only the last may contain blanks. */
-    private static final int WORDS = 5;
+    /** Fields per piece line. Only the last may contain spaces. */
+    private static final int FIELD_COUNT = 5;
 
     private final long fileBytes;
     private final List<ShardLayout.PlacedPiece> pieces;
@@ -31,32 +31,35 @@ final class PieceIndex {
     }
 
     /**
-     * Reads what {@link #encode} wrote.
+     * Parses the output of {@link #encode}.
      *
-     * @throws IllegalArgumentException if it is something else
+     * @throws IllegalArgumentException if the text is malformed
      */
     static PieceIndex decode(String text) {
         List<String> lines = text.lines().toList();
-        if (lines.isEmpty() || !lines.getFirst().startsWith(TITLE + " ")) {
+        if (lines.isEmpty() || !lines.getFirst().startsWith(HEADER + " ")) {
             throw new IllegalArgumentException("not a list of pieces");
         }
-        long fileBytes = Long.parseLong(lines.getFirst().substring(TITLE.length() + 1));
+        long fileBytes = Long.parseLong(lines.getFirst().substring(HEADER.length() + 1));
         List<ShardLayout.PlacedPiece> pieces = new ArrayList<>();
         for (String line : lines.subList(1, lines.size())) {
-            String[] words = line.split(" ", WORDS);
-            if (words.length < WORDS) {
+            String[] fields = line.split(" ", FIELD_COUNT);
+            if (fields.length < FIELD_COUNT) {
                 throw new IllegalArgumentException("not a piece: " + line);
             }
             Piece piece =
                     new Piece(
-                            words[4], Long.parseLong(words[1]), Long.parseLong(words[2]), words[3]);
-            pieces.add(new ShardLayout.PlacedPiece(piece, Long.parseLong(words[0])));
+                            fields[4],
+                            Long.parseLong(fields[1]),
+                            Long.parseLong(fields[2]),
+                            fields[3]);
+            pieces.add(new ShardLayout.PlacedPiece(piece, Long.parseLong(fields[0])));
         }
         return new PieceIndex(fileBytes, pieces);
     }
 
     String encode() {
-        StringBuilder text = new StringBuilder(TITLE).append(' ').append(fileBytes).append('\n');
+        StringBuilder text = new StringBuilder(HEADER).append(' ').append(fileBytes).append('\n');
         for (ShardLayout.PlacedPiece placed : pieces) {
             Piece piece = placed.piece();
             text.append(placed.position()).append(' ').append(piece.offset()).append(' ');

@@ -3,20 +3,18 @@ package coop.sahkar.worker.store;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 
-/** Where the bytes of one piece go, in order. Owned by one thread. */
+/** Receives the bytes of one piece in order. Confined to one thread. */
 interface PieceTarget {
     Piece piece();
 
-    /** How many bytes are here already. */
-    long have();
+    long bytesReceived();
 
-    /** Adds bytes behind those that are here. */
     void append(ByteBuffer bytes) throws IOException;
 
     /**
-     * To be called when all bytes are here: checks them against the piece's SHA-256.
+     * Checks the received bytes against the piece's SHA-256. Call after the last byte.
      *
-     * @return false if they are wrong; {@link #have} is then 0 again
+     * @return false on a mismatch; {@link #bytesReceived} is then reset to 0
      */
-    boolean complete() throws IOException;
+    boolean verify() throws IOException;
 }

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A published model, served until this is closed if it is served at all. */
+/** A published model. If this process serves the model, it does so until this object is closed. */
 public final class Publication implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Publication.class);
     private static final long CLOSE_MILLIS = 2000;
@@ -19,7 +19,7 @@ public final class Publication implements AutoCloseable {
     private final boolean alreadyPublished;
     private final String chatProblem;
     private final Optional<String> warning;
-    private final Runnable end;
+    private final Runnable onClose;
 
     Publication(
             String modelId,
@@ -35,7 +35,7 @@ public final class Publication implements AutoCloseable {
         this.alreadyPublished = alreadyPublished;
         this.chatProblem = chatProblem;
         this.warning = warning;
-        this.end = RunOnce.of(() -> end(server, served, origin));
+        this.onClose = RunOnce.of(() -> shutDown(server, served, origin));
     }
 
     /** The model's id, {@code name@digest}. */
@@ -43,17 +43,17 @@ public final class Publication implements AutoCloseable {
         return modelId;
     }
 
-    /** Where the pool was told that the model's bytes can be had. */
+    /** The download addresses that were registered with the pool. */
     public List<String> sources() {
         return sources;
     }
 
-    /** Whether the pool had it already; its sources were brought up to date then. */
+    /** True if the pool already had the model, in which case its sources were updated. */
     public boolean alreadyPublished() {
         return alreadyPublished;
     }
 
-    /** Why nobody can chat with the model, in a sentence; empty when all is well. */
+    /** A message that explains why the model cannot be used for chat; empty if it can. */
     public String chatProblem() {
         return chatProblem;
     }
@@ -63,13 +63,13 @@ public final class Publication implements AutoCloseable {
         return warning;
     }
 
-    /** Stops serving the model; it stays in the pool. Doing so again does nothing. */
+    /** Stops serving the model, which remains published. Idempotent. */
     @Override
     public void close() {
-        end.run();
+        onClose.run();
     }
 
-    private static void end(
+    private static void shutDown(
             @Nullable Server server, ModelOrigin.ServedCatalog served, ModelOrigin origin) {
         try (origin) {
             close(server, served);

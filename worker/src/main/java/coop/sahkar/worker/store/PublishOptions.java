@@ -7,19 +7,19 @@ import java.net.InetSocketAddress;
 import java.util.List;
 
 /**
- * How a model is published.
+ * Options for publishing a model.
  *
- * @param name what it shall be called; empty: made of the file's name
- * @param chatTemplate instead of the one that the model brings; empty: that one
- * @param coordinators where the pool is reached, host:port each; one that answers is enough
- * @param minStages cut it into at least so many spans; 0: as few as fit; {@link #AS_BEFORE}
- * @param sources further places where the same file can be had by byte range
+ * @param name the model's name; empty to derive it from the file name
+ * @param chatTemplate overrides the model's chat template; empty for no override
+ * @param coordinators coordinator addresses as host:port; one reachable coordinator is enough
+ * @param minStages the minimum number of spans; 0 for as few as fit, or {@link #KEEP_MIN_STAGES}
+ * @param sources additional addresses that serve the same file by byte range
  * @param serve whether this process serves the file to workers
- * @param bind where it listens for them; port 0 picks one
- * @param advertisedHost host that workers reach this process under
- * @param threads threads that digest the file
- * @param transport how coordinators are told, and workers served
- * @param time the clock of retries, and the factor for the deadlines of calls
+ * @param bind the listen address for serving; port 0 picks a free port
+ * @param advertisedHost the host under which workers reach this process
+ * @param threads the number of hashing threads
+ * @param transport used for connections to coordinators and from workers
+ * @param time the clock for retries and the timeout factor for call deadlines
  */
 public record PublishOptions(
         String name,
@@ -33,21 +33,21 @@ public record PublishOptions(
         int threads,
         Transport transport,
         Time time) {
-    /** Cut as it was, if it is published already; else into as few spans as fit. */
-    public static final int AS_BEFORE = -1;
+    /** Keeps the setting of an already published model; otherwise uses as few spans as fit. */
+    public static final int KEEP_MIN_STAGES = -1;
 
     public PublishOptions {
         coordinators = List.copyOf(coordinators);
         sources = List.copyOf(sources);
     }
 
-    /** Serves on loopback, named after the file, cut as the pool likes. */
+    /** Returns options that serve on loopback, with the default name and split. */
     public static PublishOptions local(List<String> coordinators, Time time) {
         return new PublishOptions(
                 "",
                 "",
                 coordinators,
-                AS_BEFORE,
+                KEEP_MIN_STAGES,
                 List.of(),
                 true,
                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0),
@@ -72,7 +72,6 @@ public record PublishOptions(
                 time);
     }
 
-    /** With another chat template than the model's own. */
     public PublishOptions withChatTemplate(String newChatTemplate) {
         return new PublishOptions(
                 name,
@@ -103,7 +102,7 @@ public record PublishOptions(
                 time);
     }
 
-    /** With other places to fetch from; {@code alsoServe} says whether this process is one too. */
+    /** Returns a copy with other sources; {@code alsoServe} makes this process a source too. */
     public PublishOptions withSources(List<String> newSources, boolean alsoServe) {
         return new PublishOptions(
                 name,
@@ -119,7 +118,6 @@ public record PublishOptions(
                 time);
     }
 
-    /** Listening elsewhere than on loopback. */
     public PublishOptions withBind(InetSocketAddress newBind, String newAdvertisedHost) {
         return new PublishOptions(
                 name,
@@ -135,8 +133,7 @@ public record PublishOptions(
                 time);
     }
 
-    /** Telling coordinators and serving workers otherwise. */
-    public PublishOptions with(Transport other) {
+    public PublishOptions withTransport(Transport newTransport) {
         return new PublishOptions(
                 name,
                 chatTemplate,
@@ -147,7 +144,7 @@ public record PublishOptions(
                 bind,
                 advertisedHost,
                 threads,
-                other,
+                newTransport,
                 time);
     }
 }

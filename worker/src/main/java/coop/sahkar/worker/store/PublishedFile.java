@@ -15,9 +15,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A published GGUF file, or the several that are one model, from which its pieces are served. If
- * somebody changes one, nothing of it is served any more: it would not be the model that was
- * published.
+ * Serves pieces from a published GGUF file or from the parts of a split model. A file that has been
+ * modified is no longer served, because it would not match the published model.
  */
 public final class PublishedFile implements ModelOrigin.ServedCatalog {
     private static final Logger LOG = LoggerFactory.getLogger(PublishedFile.class);
@@ -26,28 +25,28 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
     private final Map<String, Piece> pieces;
     private final List<Part> parts;
 
-    /** One file, open, as it was when the model was published. */
-    private record Part(Path path, FileChannel channel, long bytes, FileTime changedAt) {
+    /** An open file with its size and modification time at publication. */
+    private record Part(Path path, FileChannel channel, long bytes, FileTime modifiedAt) {
         static Part open(Path path) throws IOException {
             FileChannel channel = FileChannel.open(path, StandardOpenOption.READ);
             try {
-                FileTime changedAt = Files.getLastModifiedTime(path);
-                return new Part(path, channel, channel.size(), changedAt);
+                FileTime modifiedAt = Files.getLastModifiedTime(path);
+                return new Part(path, channel, channel.size(), modifiedAt);
             } catch (IOException e) {
                 channel.close();
                 throw e;
             }
         }
 
-        boolean changed() {
+        boolean isModified() {
             try {
-                boolean same =
+                boolean unchanged =
                         channel.size() == bytes
-                                && Files.getLastModifiedTime(path).equals(changedAt);
-                if (!same) {
+                                && Files.getLastModifiedTime(path).equals(modifiedAt);
+                if (!unchanged) {
                     LOG.warn("{} was changed after it was published; publish it again", path);
                 }
-                return !same;
+                return !unchanged;
             } catch (IOException e) {
                 LOG.warn("{} can no longer be read: {}", path, e.toString());
                 return true;
@@ -62,11 +61,11 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
     }
 
     /**
-     * Opens files to be served.
+     * Opens the files for serving.
      *
-     * @param paths of the model's files, in their order
-     * @param modelId the model they hold
-     * @param pieces what it consists of, the key-value section among them
+     * @param paths the model's files, in order
+     * @param modelId the ID of the model
+     * @param pieces all pieces of the model, including the key-value section
      */
     public static PublishedFile open(List<Path> paths, String modelId, List<Piece> pieces)
             throws IOException {
@@ -85,15 +84,15 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
     }
 
     @Override
-    public Optional<Handle> find(String wantedModel, String wantedPiece) {
-        Piece piece = pieces.get(wantedPiece);
-        if (!wantedModel.equals(modelId) || piece == null) {
+    public Optional<Handle> find(String requestedModel, String requestedPiece) {
+        Piece piece = pieces.get(requestedPiece);
+        if (!requestedModel.equals(modelId) || piece == null) {
             return Optional.empty();
         }
         long offset = piece.offset();
         for (Part part : parts) {
             if (offset < part.bytes()) {
-                return part.changed()
+                return part.isModified()
                         ? Optional.empty()
                         : Optional.of(
                                 new FileRange(part.channel(), offset, piece.bytes(), () -> {}));

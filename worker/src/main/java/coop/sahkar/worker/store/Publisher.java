@@ -20,16 +20,16 @@ import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** Brings a GGUF file into the pool: describes it, serves it, and tells a coordinator. */
+/** Publishes a GGUF model: builds its manifest, serves it and registers it with a coordinator. */
 public final class Publisher {
     private Publisher() {}
 
     /**
-     * Publishes a file. Reads all of it once.
+     * Publishes a local model. Reads the whole model once.
      *
-     * @param path of a GGUF file, or of any part of a model in several
-     * @param progress hears how much of it is digested
-     * @throws StoreException if it is no model that the pool can serve, or no coordinator takes it
+     * @param path a GGUF file or any part of a split model
+     * @param progress receives hashing progress
+     * @throws StoreException if the model is unsupported or no coordinator accepts it
      */
     public static Publication publish(Path path, PublishOptions options, ProgressListener progress)
             throws StoreException, InterruptedException {
@@ -41,67 +41,69 @@ public final class Publisher {
     }
 
     /**
-     * Publishes a model from wherever it is. Reads all of it once.
+     * Publishes a local or remote model. Reads the whole model once.
      *
-     * @param origin is closed with the publication, or when this fails
-     * @param progress hears how much of it is digested
-     * @throws StoreException if it is no model that the pool can serve, or no coordinator takes it
+     * @param origin closed together with the publication, or on failure
+     * @param progress receives hashing progress
+     * @throws StoreException if the model is unsupported or no coordinator accepts it
      */
     public static Publication publish(
             ModelOrigin origin, PublishOptions options, ProgressListener progress)
             throws StoreException, InterruptedException {
-        boolean kept = false;
+        boolean succeeded = false;
         try {
-            List<String> elsewhere = new ArrayList<>(options.sources());
-            elsewhere.addAll(origin.addresses());
-            for (String source : elsewhere) {
-                refuse(Sources.problem(source));
-                refuse(Sources.partProblem(source, origin.model().partBytes().size()));
+            List<String> externalSources = new ArrayList<>(options.sources());
+            externalSources.addAll(origin.addresses());
+            for (String source : externalSources) {
+                throwIfPresent(Sources.validate(source));
+                throwIfPresent(Sources.validateSplit(source, origin.model().partBytes().size()));
             }
             String name = options.name().isEmpty() ? origin.defaultName() : options.name();
             new ManifestBuilder(origin.model(), name, options.chatTemplate()).check();
             List<TensorSummary> summaries = origin.scan(options.threads(), progress);
             Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
             ModelManifest manifest =
-                    describe(origin.model(), name, TensorSummary.digests(summaries), options);
-            PublishOptions settled = options.withChatTemplate(manifest.chatTemplate());
-            Publication published = announce(origin, manifest, warning, elsewhere, settled);
-            kept = true;
+                    buildManifest(origin.model(), name, TensorSummary.digests(summaries), options);
+            PublishOptions resolved = options.withChatTemplate(manifest.chatTemplate());
+            Publication published =
+                    serveAndRegister(origin, manifest, warning, externalSources, resolved);
+            succeeded = true;
             return published;
         } catch (IOException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         } finally {
-            if (!kept) {
+            if (!succeeded) {
                 origin.close();
             }
         }
     }
 
-    private static ModelManifest describe(
+    private static ModelManifest buildManifest(
             GgufModel model, String name, List<String> digests, PublishOptions options)
             throws IOException, StoreException, InterruptedException {
         ModelManifest manifest =
                 new ManifestBuilder(model, name, options.chatTemplate()).build(digests);
-        String before = options.chatTemplate().isEmpty() ? templateBefore(manifest, options) : "";
-        return before.isEmpty()
+        String previous =
+                options.chatTemplate().isEmpty() ? previousTemplate(manifest, options) : "";
+        return previous.isEmpty()
                 ? manifest
-                : new ManifestBuilder(model, name, before).build(digests);
+                : new ManifestBuilder(model, name, previous).build(digests);
     }
 
     /**
-     * The chat template that the same model was published with; empty if it was published without
-     * one, or not at all.
+     * Returns the chat template override from an earlier publication of the same model; empty if it
+     * had none or was never published.
      */
-    private static String templateBefore(ModelManifest manifest, PublishOptions options)
+    private static String previousTemplate(ModelManifest manifest, PublishOptions options)
             throws StoreException, InterruptedException {
-        ModelsClient pool =
+        ModelsClient client =
                 new ModelsClient(options.coordinators(), options.transport(), options.time());
-        List<String> known = pool.named(manifest.name());
-        if (known.contains(manifest.id())) {
+        List<String> ids = client.findIdsByName(manifest.name());
+        if (ids.contains(manifest.id())) {
             return "";
         }
-        for (String id : known) {
-            ModelManifest other = pool.manifest(id);
+        for (String id : ids) {
+            ModelManifest other = client.manifest(id);
             if (other.tensors().equals(manifest.tensors())
                     && other.keyValues().equals(manifest.keyValues())) {
                 return other.chatTemplate();
@@ -110,17 +112,17 @@ public final class Publisher {
         return "";
     }
 
-    private static void refuse(Optional<String> problem) throws StoreException {
+    private static void throwIfPresent(Optional<String> problem) throws StoreException {
         if (problem.isPresent()) {
             throw new StoreException(problem.get());
         }
     }
 
-    private static Publication announce(
+    private static Publication serveAndRegister(
             ModelOrigin origin,
             ModelManifest manifest,
             Optional<String> warning,
-            List<String> elsewhere,
+            List<String> externalSources,
             PublishOptions options)
             throws IOException, StoreException, InterruptedException {
         List<Piece> pieces = new ArrayList<>();
@@ -128,12 +130,12 @@ public final class Publisher {
         manifest.tensors().forEach(tensor -> pieces.add(ShardStore.piece(tensor)));
         ModelOrigin.ServedCatalog served = origin.serve(manifest.id(), pieces);
         Server server = null;
-        boolean kept = false;
+        boolean succeeded = false;
         try {
-            server = options.serve() ? serve(served, options) : null;
-            List<String> sources = sources(server, elsewhere, options);
-            PublishReply reply = tell(manifest, sources, options);
-            kept = true;
+            server = options.serve() ? startServer(served, options) : null;
+            List<String> sources = sources(server, externalSources, options);
+            PublishReply reply = register(manifest, sources, options);
+            succeeded = true;
             return new Publication(
                     reply.getModelId(),
                     sources,
@@ -147,13 +149,14 @@ public final class Publisher {
                     served,
                     origin);
         } finally {
-            if (!kept) {
+            if (!succeeded) {
                 Publication.close(server, served);
             }
         }
     }
 
-    private static Server serve(TensorCatalog catalog, PublishOptions options) throws IOException {
+    private static Server startServer(TensorCatalog catalog, PublishOptions options)
+            throws IOException {
         try {
             NettyServerBuilder builder = NettyServerBuilder.forAddress(options.bind());
             options.transport()
@@ -169,13 +172,13 @@ public final class Publisher {
     }
 
     private static List<String> sources(
-            @Nullable Server server, List<String> elsewhere, PublishOptions options)
+            @Nullable Server server, List<String> externalSources, PublishOptions options)
             throws StoreException {
         List<String> sources = new ArrayList<>();
         if (server != null) {
             sources.add(WorkerSource.SCHEME + options.advertisedHost() + ":" + server.getPort());
         }
-        sources.addAll(elsewhere);
+        sources.addAll(externalSources);
         if (sources.isEmpty()) {
             throw new StoreException(
                     "nobody could fetch the model: serve the file from here, or name a source");
@@ -183,13 +186,13 @@ public final class Publisher {
         return sources;
     }
 
-    private static PublishReply tell(
+    private static PublishReply register(
             ModelManifest manifest, List<String> sources, PublishOptions options)
             throws IOException, StoreException, InterruptedException {
         Manifest wire = ManifestCodec.encode(manifest);
         PublishRequest.Builder request =
                 PublishRequest.newBuilder().setManifest(wire).addAllSources(sources);
-        if (options.minStages() != PublishOptions.AS_BEFORE) {
+        if (options.minStages() != PublishOptions.KEEP_MIN_STAGES) {
             request.setMinStages(options.minStages());
         }
         return new ModelsClient(options.coordinators(), options.transport(), options.time())

@@ -18,63 +18,63 @@ import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * A model at a hub, of which only the header is kept here. Workers fetch its tensors from there;
- * where the hub lets in only some accounts, this process can pass them on.
+ * A model on a hub, of which only the header is kept locally. Workers download its tensors from the
+ * hub. For a gated or private repository, this process can proxy them.
  */
 public final class RemoteModel implements ModelOrigin {
-    /** For hours of reading on a donor's line: a silent hub is asked for some minutes. */
-    private static final FetchPolicy PATIENT =
+    /** Suits hours of reading over a home connection: retries an unresponsive hub for minutes. */
+    private static final FetchPolicy FETCH_POLICY =
             new FetchPolicy(4, 30_000, 20, 500, 30_000, 300_000, 4);
 
-    private final HubModel found;
+    private final HubModel hubModel;
     private final PieceFetcher fetcher;
     private final GgufModel model;
 
-    private RemoteModel(HubModel found, PieceFetcher fetcher, GgufModel model) {
-        this.found = found;
+    private RemoteModel(HubModel hubModel, PieceFetcher fetcher, GgufModel model) {
+        this.hubModel = hubModel;
         this.fetcher = fetcher;
         this.model = model;
     }
 
     /** Like {@link #open(HubModel, WebClient, Time)}, on the system clock. */
-    public static RemoteModel open(HubModel found, WebClient web)
+    public static RemoteModel open(HubModel hubModel, WebClient client)
             throws IOException, StoreException, InterruptedException {
-        return open(found, web, Time.system());
+        return open(hubModel, client, Time.system());
     }
 
     /**
      * Reads the model's header.
      *
-     * @param web is closed with this
-     * @throws StoreException if the hub does not give it
+     * @param client closed together with this model
+     * @throws StoreException if the header cannot be downloaded
      */
-    public static RemoteModel open(HubModel found, WebClient web, Time time)
+    public static RemoteModel open(HubModel hubModel, WebClient client, Time time)
             throws IOException, StoreException, InterruptedException {
-        List<Long> partBytes = found.files().stream().map(HubFile::bytes).toList();
-        String name = "hf.co/" + found.repository();
+        List<Long> partBytes = hubModel.files().stream().map(HubFile::bytes).toList();
+        String name = "hf.co/" + hubModel.repository();
         Source source =
                 new HttpSource(
-                        found.addresses().getFirst().toString(),
+                        hubModel.urls().getFirst().toString(),
                         partBytes,
-                        web,
-                        PATIENT.stallMillis(),
+                        client,
+                        FETCH_POLICY.stallMillis(),
                         time);
-        PieceFetcher fetcher = new PieceFetcher(name, List.of(source), PATIENT, time);
+        PieceFetcher fetcher = new PieceFetcher(name, List.of(source), FETCH_POLICY, time);
         try {
             GgufModel model =
-                    GgufModel.read(name, partBytes, new HeaderReader(found.files(), fetcher));
-            return new RemoteModel(found, fetcher, model);
+                    GgufModel.read(name, partBytes, new HeaderReader(hubModel.files(), fetcher));
+            return new RemoteModel(hubModel, fetcher, model);
         } catch (IOException | StoreException | InterruptedException | RuntimeException e) {
             fetcher.close();
             throw e;
         }
     }
 
-    /** Fetches the first bytes of each file, and those that were fetched before not again. */
+    /** Fetches the leading bytes of each file, reusing bytes that were already fetched. */
     private static final class HeaderReader implements GgufModel.PrefixReader<StoreException> {
         private final List<HubFile> files;
         private final PieceFetcher fetcher;
-        private final Map<Integer, byte[]> here = new HashMap<>();
+        private final Map<Integer, byte[]> fetched = new HashMap<>();
 
         HeaderReader(List<HubFile> files, PieceFetcher fetcher) {
             this.files = files;
@@ -82,20 +82,20 @@ public final class RemoteModel implements ModelOrigin {
         }
 
         @Override
-        public byte[] first(int part, int bytes) throws StoreException, InterruptedException {
+        public byte[] read(int part, int bytes) throws StoreException, InterruptedException {
             long start = files.subList(0, part).stream().mapToLong(HubFile::bytes).sum();
             InMemoryTarget target =
                     InMemoryTarget.of(
-                            Piece.FILE + files.get(part).path(),
+                            Piece.FILE_PREFIX + files.get(part).path(),
                             start,
                             bytes,
-                            here.getOrDefault(part, new byte[0]));
+                            fetched.getOrDefault(part, new byte[0]));
             try {
                 fetcher.fetch(target, new Cancellation());
             } catch (IOException e) {
                 throw new StoreException(String.valueOf(e.getMessage()), e);
             }
-            here.put(part, target.bytes());
+            fetched.put(part, target.bytes());
             return target.bytes();
         }
     }
@@ -107,12 +107,12 @@ public final class RemoteModel implements ModelOrigin {
 
     @Override
     public String fileName() {
-        return found.fileName();
+        return hubModel.fileName();
     }
 
     @Override
     public String defaultName() {
-        return DefaultName.of(model, fileName(), found.repository().replaceFirst(".*/", ""), "");
+        return DefaultName.of(model, fileName(), hubModel.repository().replaceFirst(".*/", ""), "");
     }
 
     @Override
@@ -122,12 +122,15 @@ public final class RemoteModel implements ModelOrigin {
         long total = model.fileBytes();
         List<DigestTarget> targets = new ArrayList<>();
         long start = 0;
-        for (HubFile file : found.files()) {
-            String sha256 = file.sha256().isEmpty() ? DigestTarget.UNKNOWN : file.sha256();
-            Piece all = new Piece(Piece.FILE + file.path(), start, file.bytes(), sha256);
+        for (HubFile file : hubModel.files()) {
+            String sha256 = file.sha256().isEmpty() ? DigestTarget.UNKNOWN_SHA256 : file.sha256();
+            Piece wholeFile =
+                    new Piece(Piece.FILE_PREFIX + file.path(), start, file.bytes(), sha256);
             targets.add(
                     new DigestTarget(
-                            all, tensorsIn(all), more -> progress.at(done.addAndGet(more), total)));
+                            wholeFile,
+                            tensorsIn(wholeFile),
+                            delta -> progress.onProgress(done.addAndGet(delta), total)));
             start += file.bytes();
         }
         new ParallelFetch(fetcher, new Cancellation()).run(List.copyOf(targets));
@@ -147,12 +150,12 @@ public final class RemoteModel implements ModelOrigin {
 
     @Override
     public List<String> addresses() {
-        return List.of(found.addresses().getFirst().toString());
+        return List.of(hubModel.urls().getFirst().toString());
     }
 
     @Override
-    public boolean needed() {
-        return found.restricted();
+    public boolean requiresServing() {
+        return hubModel.restricted();
     }
 
     @Override

@@ -2,23 +2,23 @@ package coop.sahkar.worker.store;
 
 import java.util.concurrent.atomic.AtomicBoolean;
 
-/** Something to be done at most once, however often it is asked for. */
+/** Runs an action at most once, however often it is invoked. */
 final class RunOnce implements Runnable {
     private final AtomicBoolean done = new AtomicBoolean();
-    private final Runnable what;
+    private final Runnable action;
 
-    private RunOnce(Runnable what) {
-        this.what = what;
+    private RunOnce(Runnable action) {
+        this.action = action;
     }
 
-    static Runnable of(Runnable what) {
-        return new RunOnce(what);
+    static Runnable of(Runnable action) {
+        return new RunOnce(action);
     }
 
     @Override
     public void run() {
         if (done.compareAndSet(false, true)) {
-            what.run();
+            action.run();
         }
     }
 }

@@ -6,10 +6,10 @@ import java.util.Comparator;
 import java.util.regex.Pattern;
 
 /**
- * Names a shard.
+ * Identifies a shard.
  *
  * @param modelId {@code name@digest}
- * @param span its blocks
+ * @param span the shard's blocks
  */
 public record ShardKey(String modelId, Span span) implements Comparable<ShardKey> {
     private static final Pattern MODEL_ID =
@@ -18,9 +18,9 @@ public record ShardKey(String modelId, Span span) implements Comparable<ShardKey
             Comparator.comparing(ShardKey::modelId).thenComparing(ShardKey::span);
 
     /**
-     * Checks the id, which becomes a directory's name.
+     * Validates the model ID, which is used as a directory name.
      *
-     * @throws IllegalArgumentException in a sentence, if it is not a model's id
+     * @throws IllegalArgumentException with a user-facing message, if it is malformed
      */
     public ShardKey {
         requireModelId(modelId);
@@ -39,8 +39,8 @@ public record ShardKey(String modelId, Span span) implements Comparable<ShardKey
         return ORDER.compare(this, other);
     }
 
-    /** As people read it: {@code blocks 0 to 7 of name}. */
-    public String described() {
+    /** Returns a description for users, such as {@code layers 0 to 7 of name}. */
+    public String description() {
         String name = modelId.substring(0, modelId.indexOf('@'));
         return "blocks %d to %d of %s".formatted(span.first(), span.end() - 1, name);
     }

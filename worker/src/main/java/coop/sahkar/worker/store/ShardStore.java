@@ -16,27 +16,27 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Gets shards of published models onto this machine's disk. Safe for use by many threads. */
+/** Downloads shards of published models to local disk. Thread-safe. */
 public final class ShardStore {
     private final Time time;
-    private final TensorStore files;
+    private final TensorStore store;
     private final FetchPolicy policy;
     private final Transport transport;
 
-    public ShardStore(TensorStore files, FetchPolicy policy, Transport transport, Time time) {
+    public ShardStore(TensorStore store, FetchPolicy policy, Transport transport, Time time) {
         this.time = time;
-        this.files = files;
+        this.store = store;
         this.policy = policy;
         this.transport = transport;
     }
 
     /**
-     * Makes a shard complete on the disk and holds it there. Blocks.
+     * Downloads whatever is missing of a shard and pins it on disk. Blocks until it is complete.
      *
-     * @param manifest one that was checked
-     * @param sources where the model's bytes can be had
-     * @throws StoreException if it cannot be had; another try goes on where this one ended
-     * @throws java.util.concurrent.CancellationException if it was cancelled
+     * @param manifest a validated manifest
+     * @param sources the addresses to download from
+     * @throws StoreException if the download fails; a retry resumes it
+     * @throws java.util.concurrent.CancellationException if cancelled
      */
     public StoredFile obtain(
             ModelManifest manifest,
@@ -45,23 +45,23 @@ public final class ShardStore {
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
-        List<Source> all = new ArrayList<>();
-        all.add(new LocalSource(files));
-        all.addAll(Sources.open(sources, manifest.partBytes(), policy, transport, time));
-        try (PieceFetcher fetcher = new PieceFetcher(manifest.id(), all, policy, time)) {
+        List<Source> allSources = new ArrayList<>();
+        allSources.add(new LocalSource(store));
+        allSources.addAll(Sources.open(sources, manifest.partBytes(), policy, transport, time));
+        try (PieceFetcher fetcher = new PieceFetcher(manifest.id(), allSources, policy, time)) {
             ShardPlan plan =
                     manifest.needsTokenizer(span)
-                            ? withTokenizer(manifest, span, fetcher, cancellation)
+                            ? planWithTokenizer(manifest, span, fetcher, cancellation)
                             : ShardPlan.of(manifest, span, manifest.metadata());
             StoredKey key = StoredKey.shard(manifest.id(), span);
-            return files.obtain(key, layout(plan), fetcher, progress, cancellation);
+            return store.obtain(key, layout(plan), fetcher, progress, cancellation);
         } catch (GgufException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }
     }
 
-    /** A span that needs the tokenizer's key-value pairs, which are not in the manifest. */
-    private ShardPlan withTokenizer(
+    /** Plans a shard that needs the tokenizer's key-value pairs, which are not in the manifest. */
+    private ShardPlan planWithTokenizer(
             ModelManifest manifest, Span span, PieceFetcher fetcher, Cancellation cancellation)
             throws StoreException, GgufException, InterruptedException {
         Piece piece = keyValues(manifest);
@@ -70,9 +70,9 @@ public final class ShardStore {
                         piece.bytes(), List.of(), List.of(new ShardLayout.PlacedPiece(piece, 0)));
         StoredKey key = StoredKey.keyValues(manifest.id());
         try (StoredFile stored =
-                files.obtain(key, layout, fetcher, FetchProgress.SILENT, cancellation)) {
-            String what = "the key-value section of " + manifest.shortId();
-            return ShardPlan.of(manifest, span, Metadata.map(stored.path(), what));
+                store.obtain(key, layout, fetcher, FetchProgress.NONE, cancellation)) {
+            String description = "the key-value section of " + manifest.shortId();
+            return ShardPlan.of(manifest, span, Metadata.map(stored.path(), description));
         } catch (GgufException e) {
             throw e;
         } catch (IOException e) {
@@ -93,7 +93,7 @@ public final class ShardStore {
         List<ShardLayout.PlacedPiece> placed = new ArrayList<>();
         List<GgufTensor> tensors = plan.layout().tensors();
         for (int i = 0; i < tensors.size(); i++) {
-            if (plan.pieces().get(i) instanceof ShardTensor.Copy(TensorEntry source, _)) {
+            if (plan.tensors().get(i) instanceof ShardTensor.Copy(TensorEntry source, _)) {
                 placed.add(new ShardLayout.PlacedPiece(piece(source), tensors.get(i).offset()));
             }
         }

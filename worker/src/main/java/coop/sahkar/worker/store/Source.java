@@ -3,33 +3,33 @@ package coop.sahkar.worker.store;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 
-/** Somewhere bytes of models can be had. Safe for use by many threads. */
+/** A location from which model data can be downloaded. Thread-safe. */
 interface Source extends AutoCloseable {
-    /** Takes bytes in order. */
+    /** Receives downloaded bytes in order. */
     @FunctionalInterface
     interface Sink {
         /**
-         * Takes the next bytes.
+         * Receives the next chunk.
          *
          * @return false to stop the download
          */
         boolean accept(ByteBuffer bytes) throws IOException;
     }
 
-    /** As it stands in the model's list of sources; empty for this machine's own store. */
+    /** Returns the address as it appears in the model's source list; empty for the local store. */
     String address();
 
-    /** Whether it is this machine itself, and so asked before any other. */
-    default boolean local() {
+    /** Returns true for the local store, which is tried before any other source. */
+    default boolean isLocal() {
         return false;
     }
 
     /**
-     * Reads {@code piece} from byte {@code from} on, blocking. Gives exactly the bytes that remain,
-     * unless the sink stops it.
+     * Reads {@code piece} starting at byte {@code from}, blocking. Delivers exactly the remaining
+     * bytes unless the sink stops the download.
      *
-     * @throws SourceException if it cannot, or sends more or fewer
-     * @throws IOException from the sink
+     * @throws SourceException if the source fails or sends the wrong number of bytes
+     * @throws IOException if the sink throws it
      */
     void read(String modelId, Piece piece, long from, Sink sink, Cancellation cancellation)
             throws SourceException, IOException, InterruptedException;

@@ -3,50 +3,53 @@ package coop.sahkar.worker.store;
 import java.io.Serial;
 import java.time.Duration;
 
-/** A source did not give the bytes that were asked of it. The message is a sentence. */
+/** Thrown if a source fails to deliver the requested bytes. The message is shown to users. */
 final class SourceException extends Exception {
     @Serial private static final long serialVersionUID = 1L;
 
-    /** What follows from the failure. */
+    /** Determines whether the source is retried. */
     enum Kind {
-        /** It may work later: refused connection, broken stream, overload, silence. */
+        /** A transient failure: refused connection, broken stream, overload or timeout. */
         UNAVAILABLE,
-        /** It does not hold this piece; it may hold others. */
-        LACKS_PIECE,
-        /** It can never serve us: no byte ranges, no such file, other bytes than the manifest's. */
+        /** The source does not have this piece, but may have others. */
+        MISSING_PIECE,
+        /**
+         * A permanent failure: no range support, no such file, or data that differs from the
+         * manifest.
+         */
         UNUSABLE
     }
 
     private final Kind kind;
-    private final Duration rest;
+    private final Duration retryAfter;
 
     SourceException(Kind kind, String message) {
         this(kind, message, Duration.ZERO);
     }
 
     /**
-     * The same.
+     * Creates an exception with a retry delay.
      *
-     * @param rest for which the source asks to be left alone
+     * @param retryAfter the delay that the source requested
      */
-    SourceException(Kind kind, String message, Duration rest) {
+    SourceException(Kind kind, String message, Duration retryAfter) {
         super(message);
         this.kind = kind;
-        this.rest = rest;
+        this.retryAfter = retryAfter;
     }
 
     SourceException(Kind kind, String message, Throwable cause) {
         super(message, cause);
         this.kind = kind;
-        this.rest = Duration.ZERO;
+        this.retryAfter = Duration.ZERO;
     }
 
     Kind kind() {
         return kind;
     }
 
-    /** For how long the source asks to be left alone; zero if it did not say. */
-    Duration rest() {
-        return rest;
+    /** Returns the retry delay that the source requested; zero if none. */
+    Duration retryAfter() {
+        return retryAfter;
     }
 }

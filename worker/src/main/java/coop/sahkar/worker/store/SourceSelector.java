@@ -8,185 +8,202 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Decides whom to ask next for a piece. The fastest source that is not resting is asked; this
- * machine's own store comes before all, and sources never tried before those that were; a speed is
- * shared by those who use the source at the same time. A source that fails rests, longer each time,
- * and is given up in the end; one that gave false bytes is given up at once.
+ * Selects the source for the next piece. The local store comes first, then untried sources, then
+ * the fastest source that is not backing off. A source's speed is divided among its concurrent
+ * reads. A failing source backs off exponentially and is eventually abandoned; one that sent
+ * corrupt data is abandoned immediately.
  *
- * <p>No I/O and no clock: callers pass the time. Safe for use by many threads.
+ * <p>Does no I/O and reads no clock: callers pass the time. Thread-safe.
  */
 final class SourceSelector {
-    private static final double NEW_SHARE = 0.5;
+    private static final double EWMA_WEIGHT = 0.5;
 
-    /** Who sent so much before he broke off is worth another try, however often that happens. */
+    /**
+     * A read that delivers this many bytes resets the source's failure count, even if it then
+     * fails.
+     */
     private static final long PROGRESS_BYTES = 8 << 20;
 
-    private static final double UNTRIED = Double.MAX_VALUE / 2;
+    private static final double UNTRIED_SCORE = Double.MAX_VALUE / 2;
 
     private final int timeoutFactor;
-    private final List<SourceState> rows = new ArrayList<>();
+    private final List<SourceState> states = new ArrayList<>();
     private final FetchPolicy policy;
 
-    /** What to do for a piece. */
+    /** The next step for fetching a piece. */
     sealed interface Choice {
-        /** Ask this source; {@link #ended} must be called afterwards. */
+        /** Read from this source, then call {@link #onReadEnded}. */
         record Use(Source source) implements Choice {}
 
-        /** All that could be asked are resting until then. */
+        /** All candidates are backing off; wait until the given time. */
         record Wait(long untilNanos) implements Choice {}
 
-        /** Nobody is left; why, in a sentence. */
-        record Exhausted(String why) implements Choice {}
+        /** No source is left; the message gives the reason for each. */
+        record Exhausted(String message) implements Choice {}
     }
 
     private static final class SourceState {
         final Source source;
-        final Set<String> lacking = new HashSet<>();
+        final Set<String> missingPieces = new HashSet<>();
         double bytesPerSecond;
-        int active;
-        int failuresInRow;
-        long restsUntilNanos;
-        boolean resting;
-        boolean givenUp;
+        int activeReads;
+        int consecutiveFailures;
+        long retryAtNanos;
+        boolean backingOff;
+        boolean abandoned;
         String lastFailure = "";
 
         SourceState(Source source) {
             this.source = source;
         }
 
-        boolean rests(long nowNanos) {
-            return resting && nowNanos - restsUntilNanos < 0;
+        boolean isBackingOff(long nowNanos) {
+            return backingOff && nowNanos - retryAtNanos < 0;
         }
 
-        double share(double best) {
-            if (source.local()) {
+        double score(double bestRate) {
+            if (source.isLocal()) {
                 return Double.MAX_VALUE;
             }
             if (bytesPerSecond == 0) {
-                return active == 0 ? UNTRIED : best / (active + 1);
+                return activeReads == 0 ? UNTRIED_SCORE : bestRate / (activeReads + 1);
             }
-            return bytesPerSecond / (active + 1);
+            return bytesPerSecond / (activeReads + 1);
         }
     }
 
     SourceSelector(List<? extends Source> sources, FetchPolicy policy, int timeoutFactor) {
         this.timeoutFactor = timeoutFactor;
-        sources.forEach(source -> rows.add(new SourceState(source)));
+        sources.forEach(source -> states.add(new SourceState(source)));
         this.policy = policy;
     }
 
-    /** Whom to ask for {@code piece}. */
     synchronized Choice choose(Piece piece, long nowNanos) {
-        List<SourceState> able =
-                rows.stream()
-                        .filter(row -> !row.givenUp && !row.lacking.contains(piece.name()))
+        List<SourceState> candidates =
+                states.stream()
+                        .filter(state ->
+                                !state.abandoned && !state.missingPieces.contains(piece.name()))
                         .toList();
-        if (able.isEmpty()) {
-            return new Choice.Exhausted(why(piece));
+        if (candidates.isEmpty()) {
+            return new Choice.Exhausted(describeFailures(piece));
         }
-        double best = able.stream().mapToDouble(row -> row.bytesPerSecond).max().orElse(0);
+        double bestRate =
+                candidates.stream().mapToDouble(state -> state.bytesPerSecond).max().orElse(0);
         SourceState chosen = null;
-        for (SourceState row : able) {
-            if (!row.rests(nowNanos) && (chosen == null || row.share(best) > chosen.share(best))) {
-                chosen = row;
+        for (SourceState state : candidates) {
+            if (!state.isBackingOff(nowNanos)
+                    && (chosen == null || state.score(bestRate) > chosen.score(bestRate))) {
+                chosen = state;
             }
         }
         if (chosen == null) {
             long soonest =
-                    able.stream().mapToLong(row -> row.restsUntilNanos - nowNanos).min().orElse(0);
+                    candidates.stream()
+                            .mapToLong(state -> state.retryAtNanos - nowNanos)
+                            .min()
+                            .orElse(0);
             return new Choice.Wait(nowNanos + soonest);
         }
-        chosen.active++;
+        chosen.activeReads++;
         return new Choice.Use(chosen.source);
     }
 
-    /** A read that {@link #choose} began is over, well or not; {@code bytes} came. */
-    synchronized void ended(Source source, long bytes, long nanos) {
-        SourceState row = row(source);
-        row.active--;
+    /** Records the end of a read started by {@link #choose}, whether or not it succeeded. */
+    synchronized void onReadEnded(Source source, long bytes, long nanos) {
+        SourceState state = stateOf(source);
+        state.activeReads--;
         if (bytes > 0) {
             if (bytes >= PROGRESS_BYTES) {
-                row.failuresInRow = 0;
+                state.consecutiveFailures = 0;
             }
             double seconds = Math.max(1, nanos) / (double) TimeUnit.SECONDS.toNanos(1);
-            double now = bytes / seconds * (row.active + 1);
-            row.bytesPerSecond =
-                    row.bytesPerSecond == 0
-                            ? now
-                            : NEW_SHARE * now + (1 - NEW_SHARE) * row.bytesPerSecond;
+            double sample = bytes / seconds * (state.activeReads + 1);
+            state.bytesPerSecond =
+                    state.bytesPerSecond == 0
+                            ? sample
+                            : EWMA_WEIGHT * sample + (1 - EWMA_WEIGHT) * state.bytesPerSecond;
         }
     }
 
-    /** A read gave all it should. */
-    synchronized void succeeded(Source source) {
-        SourceState row = row(source);
-        row.failuresInRow = 0;
-        row.resting = false;
+    /** Records that a read completed a valid piece. */
+    synchronized void onSuccess(Source source) {
+        SourceState state = stateOf(source);
+        state.consecutiveFailures = 0;
+        state.backingOff = false;
     }
 
     /**
-     * A read failed in a way that may pass. Failures while the source rests count as one.
+     * Records a transient failure. Failures during one backoff period count as one.
      *
-     * @param asked for how long the source wants to be left alone at least
+     * @param retryAfter the minimum delay that the source requested
      */
-    synchronized void failed(Source source, String why, Duration asked, long nowNanos) {
-        SourceState row = row(source);
-        row.lastFailure = why;
-        if (row.rests(nowNanos)) {
+    synchronized void onFailure(Source source, String message, Duration retryAfter, long nowNanos) {
+        SourceState state = stateOf(source);
+        state.lastFailure = message;
+        if (state.isBackingOff(nowNanos)) {
             return;
         }
-        row.failuresInRow++;
-        row.givenUp |= row.failuresInRow >= policy.failuresPerSource();
-        row.resting = true;
-        long usual = TimeUnit.MILLISECONDS.toNanos(policy.backoffMillis(row.failuresInRow));
-        row.restsUntilNanos = nowNanos + Math.max(usual, asked.toNanos());
+        state.consecutiveFailures++;
+        state.abandoned |= state.consecutiveFailures >= policy.maxFailuresPerSource();
+        state.backingOff = true;
+        long backoffNanos =
+                TimeUnit.MILLISECONDS.toNanos(policy.backoffMillis(state.consecutiveFailures));
+        state.retryAtNanos = nowNanos + Math.max(backoffNanos, retryAfter.toNanos());
     }
 
-    /** The source will never serve this model rightly. */
-    synchronized void giveUp(Source source, String why) {
-        SourceState row = row(source);
-        row.givenUp = true;
-        row.lastFailure = why;
+    /** Permanently excludes a source for this model. */
+    synchronized void abandon(Source source, String message) {
+        SourceState state = stateOf(source);
+        state.abandoned = true;
+        state.lastFailure = message;
     }
 
-    /** The source does not hold this piece. */
-    synchronized void lacks(Source source, Piece piece) {
-        row(source).lacking.add(piece.name());
+    synchronized void onMissingPiece(Source source, Piece piece) {
+        stateOf(source).missingPieces.add(piece.name());
     }
 
     /**
-     * Whether a read in progress should move to a faster source.
+     * Returns true if a read in progress should switch to a faster source.
      *
-     * @param bytes what it has brought so far
-     * @param nanos how long it has taken
+     * @param bytes the bytes read so far
+     * @param nanos the elapsed time of the read
      */
-    synchronized boolean tooSlow(
+    synchronized boolean isTooSlow(
             Source source, Piece piece, long bytes, long nanos, long nowNanos) {
-        if (nanos < timeoutFactor * TimeUnit.MILLISECONDS.toNanos(policy.judgeAfterMillis())) {
+        if (nanos < timeoutFactor * TimeUnit.MILLISECONDS.toNanos(policy.speedCheckAfterMillis())) {
             return false;
         }
         double rate = bytes / (nanos / (double) TimeUnit.SECONDS.toNanos(1));
-        return rows.stream()
-                .filter(row -> !row.source.equals(source) && !row.givenUp && !row.rests(nowNanos))
-                .filter(row -> !row.lacking.contains(piece.name()))
-                .anyMatch(row ->
-                        row.bytesPerSecond / (row.active + 1) > rate * policy.tooSlowFactor());
+        return states.stream()
+                .filter(state ->
+                        !state.source.equals(source)
+                                && !state.abandoned
+                                && !state.isBackingOff(nowNanos))
+                .filter(state -> !state.missingPieces.contains(piece.name()))
+                .anyMatch(state ->
+                        state.bytesPerSecond / (state.activeReads + 1)
+                                > rate * policy.tooSlowFactor());
     }
 
-    private SourceState row(Source source) {
-        return rows.stream().filter(row -> row.source.equals(source)).findFirst().orElseThrow();
+    private SourceState stateOf(Source source) {
+        return states.stream()
+                .filter(state -> state.source.equals(source))
+                .findFirst()
+                .orElseThrow();
     }
 
-    private String why(Piece piece) {
-        if (rows.isEmpty()) {
+    private String describeFailures(Piece piece) {
+        if (states.isEmpty()) {
             return "no source is known for the model";
         }
         List<String> reasons = new ArrayList<>();
-        for (SourceState row : rows) {
-            if (!row.source.address().isEmpty()) {
+        for (SourceState state : states) {
+            if (!state.source.address().isEmpty()) {
                 String reason =
-                        row.givenUp ? row.lastFailure : "it does not hold " + piece.described();
-                reasons.add(row.source.address() + ": " + reason);
+                        state.abandoned
+                                ? state.lastFailure
+                                : "it does not hold " + piece.description();
+                reasons.add(state.source.address() + ": " + reason);
             }
         }
         return String.join("; ", reasons);

@@ -13,7 +13,7 @@ import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Opens the sources that a model's list names. */
+/** Validates a model's source addresses and opens them. */
 public final class Sources {
     private static final Logger LOG = LoggerFactory.getLogger(Sources.class);
     private static final int MAX_SOURCES = 64;
@@ -21,32 +21,32 @@ public final class Sources {
     private Sources() {}
 
     /**
-     * What is wrong with an address, in a sentence; empty if a worker could fetch from it.
+     * Returns an error message for an invalid address; empty if it is valid.
      *
      * @param address {@code sahkar://host:port}, {@code http://…} or {@code https://…}
      */
-    public static Optional<String> problem(String address) {
-        String wanted = "; it should read sahkar://host:port, http://… or https://…";
+    public static Optional<String> validate(String address) {
+        String hint = "; it should read sahkar://host:port, http://… or https://…";
         if (address.length() > Limits.MAX_ENDPOINT) {
             return Optional.of("a source is longer than " + Limits.MAX_ENDPOINT + " characters");
         }
         try {
             URI uri = new URI(address);
-            boolean web = "http".equals(uri.getScheme()) || "https".equals(uri.getScheme());
-            boolean node = "sahkar".equals(uri.getScheme()) && uri.getPort() > 0;
-            return (web || node) && uri.getHost() != null
+            boolean isHttp = "http".equals(uri.getScheme()) || "https".equals(uri.getScheme());
+            boolean isNode = "sahkar".equals(uri.getScheme()) && uri.getPort() > 0;
+            return (isHttp || isNode) && uri.getHost() != null
                     ? Optional.empty()
-                    : Optional.of("\"" + address + "\" is not a source" + wanted);
+                    : Optional.of("\"" + address + "\" is not a source" + hint);
         } catch (URISyntaxException e) {
-            return Optional.of("\"" + address + "\" is not a source" + wanted);
+            return Optional.of("\"" + address + "\" is not a source" + hint);
         }
     }
 
-    /** What is wrong with an address of a model in several files; empty if nothing. */
-    static Optional<String> partProblem(String address, int parts) {
+    /** Returns an error message if the address cannot refer to a model with this many parts. */
+    static Optional<String> validateSplit(String address, int parts) {
         return parts == 1
                         || address.startsWith(WorkerSource.SCHEME)
-                        || HttpSource.ofPart(address, parts, 0).isPresent()
+                        || HttpSource.partAddress(address, parts, 0).isPresent()
                 ? Optional.empty()
                 : Optional.of(
                         "the model is in %d files, and \"%s\" does not end as their names do: -00001-of-%05d.gguf"
@@ -54,9 +54,9 @@ public final class Sources {
     }
 
     /**
-     * Opens those that can be used; the others are logged.
+     * Opens the usable sources and logs the others.
      *
-     * @param partBytes how long each of the published files is
+     * @param partBytes the size of each published file
      */
     static List<Source> open(
             List<String> addresses,
@@ -66,19 +66,19 @@ public final class Sources {
             Time time) {
         List<Source> opened = new ArrayList<>();
         for (String address : addresses.stream().distinct().limit(MAX_SOURCES).toList()) {
-            Optional<String> problem = problem(address);
+            Optional<String> problem = validate(address);
             if (problem.isPresent()) {
                 LOG.warn("{}; it is left out", problem.get());
             } else if (address.startsWith(WorkerSource.SCHEME)) {
                 opened.add(new WorkerSource(address, policy.stallMillis(), transport, time));
             } else {
-                openWeb(address, partBytes, policy, time).ifPresent(opened::add);
+                openHttp(address, partBytes, policy, time).ifPresent(opened::add);
             }
         }
         return opened;
     }
 
-    private static Optional<Source> openWeb(
+    private static Optional<Source> openHttp(
             String address, List<Long> partBytes, FetchPolicy policy, Time time) {
         try {
             WebClient web =

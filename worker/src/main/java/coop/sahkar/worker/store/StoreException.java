@@ -2,7 +2,10 @@ package coop.sahkar.worker.store;
 
 import java.io.Serial;
 
-/** A shard cannot be had or a model cannot be published. The message says why and what to do. */
+/**
+ * Thrown if a shard cannot be obtained or a model cannot be published. The message gives the cause
+ * and a remedy.
+ */
 public final class StoreException extends Exception {
     @Serial private static final long serialVersionUID = 1L;
 

@@ -10,24 +10,24 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What lies in the store, who holds it, and what must go to make room: the least recently used
- * first, never one that is held or that nobody else has. No I/O. Safe for use by many threads.
+ * Tracks the files in the store, their pins and their eviction order. Evicts the least recently
+ * used file first, but never a pinned file or the pool's last copy. Does no I/O. Thread-safe.
  */
 final class StoreIndex {
     private final long maxBytes;
-    private final Map<StoredKey, Entry> rows = new TreeMap<>();
-    private long uses;
+    private final Map<StoredKey, Entry> entries = new TreeMap<>();
+    private long useCounter;
     private Set<StoredKey> lastCopies = Set.of();
 
     private static final class Entry {
         final StoredKey key;
         long bytes;
-        int holds;
+        int pinCount;
         long lastUse;
-        @Nullable PieceIndex checked;
+        @Nullable PieceIndex verified;
 
-        /** What an earlier run completed and nobody has checked since. */
-        @Nullable PieceIndex found;
+        /** The index of a file that an earlier run completed and this run has not verified. */
+        @Nullable PieceIndex unverified;
 
         Entry(StoredKey key) {
             this.key = key;
@@ -35,13 +35,13 @@ final class StoreIndex {
     }
 
     /**
-     * Whether there is room.
+     * The result of reserving space.
      *
-     * @param evicted what has to be deleted first; already off the shelf
-     * @param fits false when even then there is too little
-     * @param heldBytes what cannot be evicted now
+     * @param evicted the files that the caller must delete first; already removed from the index
+     * @param fits false if there is not enough space even after eviction
+     * @param pinnedBytes the size of the files that cannot currently be evicted
      */
-    record Reservation(List<StoredKey> evicted, boolean fits, long heldBytes) {
+    record Reservation(List<StoredKey> evicted, boolean fits, long pinnedBytes) {
         Reservation {
             evicted = List.copyOf(evicted);
         }
@@ -56,117 +56,120 @@ final class StoreIndex {
     }
 
     synchronized long usedBytes() {
-        return rows.values().stream().mapToLong(row -> row.bytes).sum();
+        return entries.values().stream().mapToLong(entry -> entry.bytes).sum();
     }
 
     /**
-     * Something found on the disk at start, the least recently used first.
+     * Adds a file found on disk at startup. Call in least recently used order.
      *
-     * @param pieces of a file that is complete
+     * @param pieces the piece index if the file is complete; otherwise null
      */
-    synchronized void found(StoredKey key, long bytes, @Nullable PieceIndex pieces) {
-        Entry row = rows.computeIfAbsent(key, Entry::new);
-        row.bytes = bytes;
-        row.lastUse = ++uses;
-        row.found = pieces;
+    synchronized void addExisting(StoredKey key, long bytes, @Nullable PieceIndex pieces) {
+        Entry entry = entries.computeIfAbsent(key, Entry::new);
+        entry.bytes = bytes;
+        entry.lastUse = ++useCounter;
+        entry.unverified = pieces;
     }
 
-    /** What was found is damaged, or is no longer what is wanted. */
-    synchronized void lost(StoredKey key) {
-        Entry row = rows.get(key);
-        if (row != null) {
-            row.found = null;
+    /** Marks a file found at startup as damaged or outdated. */
+    synchronized void invalidate(StoredKey key) {
+        Entry entry = entries.get(key);
+        if (entry != null) {
+            entry.unverified = null;
         }
     }
 
-    /** From now on these are not evicted, and only these: nobody else has them. */
-    synchronized void lastCopies(Set<StoredKey> keys) {
+    /** Replaces the set of files that must not be evicted because no other node has them. */
+    synchronized void setLastCopies(Set<StoredKey> keys) {
         lastCopies = Set.copyOf(keys);
     }
 
-    /** Files that are complete. */
-    synchronized List<StoredKey> complete() {
-        return rows.values().stream()
-                .filter(row -> row.checked != null || row.found != null)
-                .map(row -> row.key)
+    synchronized List<StoredKey> completeFiles() {
+        return entries.values().stream()
+                .filter(entry -> entry.verified != null || entry.unverified != null)
+                .map(entry -> entry.key)
                 .toList();
     }
 
-    /** Makes room for {@code key} and holds it, so that it is not evicted while it grows. */
-    synchronized Reservation admit(StoredKey key, long bytes) {
-        Entry own = rows.computeIfAbsent(key, Entry::new);
-        long others = usedBytes() - own.bytes;
+    /**
+     * Reserves space for {@code key} and pins it, so that it is not evicted during the download.
+     */
+    synchronized Reservation reserve(StoredKey key, long bytes) {
+        Entry target = entries.computeIfAbsent(key, Entry::new);
+        long otherBytes = usedBytes() - target.bytes;
         List<StoredKey> evicted = new ArrayList<>();
-        for (Entry row : idleByAge(own)) {
-            if (others + bytes <= maxBytes) {
+        for (Entry entry : evictionCandidates(target)) {
+            if (otherBytes + bytes <= maxBytes) {
                 break;
             }
-            others -= row.bytes;
-            rows.remove(row.key);
-            evicted.add(row.key);
+            otherBytes -= entry.bytes;
+            entries.remove(entry.key);
+            evicted.add(entry.key);
         }
-        boolean fits = others + bytes <= maxBytes;
+        boolean fits = otherBytes + bytes <= maxBytes;
         if (fits) {
-            own.bytes = bytes;
-            own.holds++;
-            own.lastUse = ++uses;
-        } else if (own.bytes == 0 && own.holds == 0) {
-            rows.remove(key);
+            target.bytes = bytes;
+            target.pinCount++;
+            target.lastUse = ++useCounter;
+        } else if (target.bytes == 0 && target.pinCount == 0) {
+            entries.remove(key);
         }
-        return new Reservation(evicted, fits, others);
+        return new Reservation(evicted, fits, otherBytes);
     }
 
-    private List<Entry> idleByAge(Entry but) {
-        return rows.values().stream()
-                .filter(row -> row != but && row.holds == 0 && !lastCopies.contains(row.key))
-                .sorted(Comparator.comparingLong(row -> row.lastUse))
+    private List<Entry> evictionCandidates(Entry excluded) {
+        return entries.values().stream()
+                .filter(entry ->
+                        entry != excluded && entry.pinCount == 0 && !lastCopies.contains(entry.key))
+                .sorted(Comparator.comparingLong(entry -> entry.lastUse))
                 .toList();
     }
 
-    /** The file is complete and its pieces are right: they may be given to others. */
-    synchronized void checked(StoredKey key, PieceIndex pieces) {
-        Entry row = rows.get(key);
-        if (row != null) {
-            row.checked = pieces;
+    /** Marks a file as complete and verified, so that its pieces may be served. */
+    synchronized void markVerified(StoredKey key, PieceIndex pieces) {
+        Entry entry = entries.get(key);
+        if (entry != null) {
+            entry.verified = pieces;
         }
     }
 
-    /** Holds a file that is checked and has these pieces. */
-    synchronized boolean hold(StoredKey key, PieceIndex pieces) {
-        Entry row = rows.get(key);
-        if (row == null || row.checked == null || !row.checked.encode().equals(pieces.encode())) {
+    /** Pins a file if it is verified and has exactly these pieces; otherwise returns false. */
+    synchronized boolean pin(StoredKey key, PieceIndex pieces) {
+        Entry entry = entries.get(key);
+        if (entry == null
+                || entry.verified == null
+                || !entry.verified.encode().equals(pieces.encode())) {
             return false;
         }
-        row.holds++;
-        row.lastUse = ++uses;
+        entry.pinCount++;
+        entry.lastUse = ++useCounter;
         return true;
     }
 
-    /** Gives a hold back. */
-    synchronized void release(StoredKey key) {
-        Entry row = rows.get(key);
-        if (row != null) {
-            row.holds--;
+    synchronized void unpin(StoredKey key) {
+        Entry entry = entries.get(key);
+        if (entry != null) {
+            entry.pinCount--;
         }
     }
 
-    /** A piece and the file it lies in. */
+    /** A piece and the file that contains it. */
     record Location(StoredKey key, ShardLayout.PlacedPiece placed) {}
 
     /**
-     * Finds a piece in the complete files of a model and holds its file. Who fetches it checks it
-     * again.
+     * Finds a piece in a model's complete files and pins its file. The file may be unverified,
+     * because the downloader verifies the piece.
      */
-    synchronized Optional<Location> locate(String modelId, String piece) {
-        for (Entry row : rows.values()) {
-            PieceIndex pieces = row.checked == null ? row.found : row.checked;
-            if (pieces == null || !row.key.modelId().equals(modelId)) {
+    synchronized Optional<Location> locateAndPin(String modelId, String piece) {
+        for (Entry entry : entries.values()) {
+            PieceIndex pieces = entry.verified == null ? entry.unverified : entry.verified;
+            if (pieces == null || !entry.key.modelId().equals(modelId)) {
                 continue;
             }
             for (ShardLayout.PlacedPiece placed : pieces.pieces()) {
                 if (placed.piece().name().equals(piece)) {
-                    row.holds++;
-                    return Optional.of(new Location(row.key, placed));
+                    entry.pinCount++;
+                    return Optional.of(new Location(entry.key, placed));
                 }
             }
         }

@@ -3,11 +3,11 @@ package coop.sahkar.worker.store;
 import java.nio.file.Path;
 
 /**
- * A complete, checked file of the store. It is not evicted until this is closed.
+ * A complete, verified file in the store, pinned against eviction until this handle is closed.
  *
- * @param path where it lies
- * @param bytes how long it is
- * @param release gives the hold back
+ * @param path the file's path
+ * @param bytes the file's size
+ * @param release unpins the file
  */
 public record StoredFile(Path path, long bytes, Runnable release) implements AutoCloseable {
     @Override

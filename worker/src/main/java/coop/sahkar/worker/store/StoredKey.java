@@ -7,15 +7,16 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Names a file of the store.
+ * Identifies a file in the store.
  *
- * @param modelId whose bytes it holds, {@code name@digest}; the name of its directory
- * @param label its name in that directory
+ * @param modelId the model as {@code name@digest}; also the directory name
+ * @param fileName the file name in that directory
  */
-record StoredKey(String modelId, String label) implements Comparable<StoredKey> {
-    private static final Pattern BLOCKS = Pattern.compile("blocks-(\\d{1,5})-(\\d{1,5})\\.gguf");
+record StoredKey(String modelId, String fileName) implements Comparable<StoredKey> {
+    private static final Pattern SHARD_FILE_NAME =
+            Pattern.compile("blocks-(\\d{1,5})-(\\d{1,5})\\.gguf");
     private static final Comparator<StoredKey> ORDER =
-            Comparator.comparing(StoredKey::modelId).thenComparing(StoredKey::label);
+            Comparator.comparing(StoredKey::modelId).thenComparing(StoredKey::fileName);
 
     StoredKey {
         ShardKey.requireModelId(modelId);
@@ -25,13 +26,14 @@ record StoredKey(String modelId, String label) implements Comparable<StoredKey> 
         return new StoredKey(modelId, "blocks-%d-%d.gguf".formatted(span.first(), span.end()));
     }
 
-    /** The shard whose file this is; empty for any other file. */
+    /** Returns the shard that this file holds; empty if it is not a shard file. */
     Optional<ShardKey> shard() {
-        Matcher blocks = BLOCKS.matcher(label);
-        if (!blocks.matches()) {
+        Matcher matcher = SHARD_FILE_NAME.matcher(fileName);
+        if (!matcher.matches()) {
             return Optional.empty();
         }
-        Span span = new Span(Integer.parseInt(blocks.group(1)), Integer.parseInt(blocks.group(2)));
+        Span span =
+                new Span(Integer.parseInt(matcher.group(1)), Integer.parseInt(matcher.group(2)));
         return Optional.of(new ShardKey(modelId, span));
     }
 

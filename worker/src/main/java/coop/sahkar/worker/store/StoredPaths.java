@@ -5,26 +5,26 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 
 /**
- * The files that belong to one stored file.
+ * The paths that belong to one stored file.
  *
- * @param whole the file itself; stands only when it is complete
- * @param partial the same while it is being fetched
- * @param journal which pieces of {@code partial} are here
+ * @param file the file itself; exists only when it is complete
+ * @param partial the file during the download
+ * @param journal the download progress of {@code partial}
  * @param pieces the {@link PieceIndex}
  */
-record StoredPaths(Path whole, Path partial, Path journal, Path pieces) {
+record StoredPaths(Path file, Path partial, Path journal, Path pieces) {
     static final String PIECES_SUFFIX = ".pieces";
 
-    static StoredPaths of(Path directory, String label) {
+    static StoredPaths of(Path directory, String fileName) {
         return new StoredPaths(
-                directory.resolve(label),
-                directory.resolve(label + ".partial"),
-                directory.resolve(label + ".journal"),
-                directory.resolve(label + PIECES_SUFFIX));
+                directory.resolve(fileName),
+                directory.resolve(fileName + ".partial"),
+                directory.resolve(fileName + ".journal"),
+                directory.resolve(fileName + PIECES_SUFFIX));
     }
 
     void delete() throws IOException {
-        Files.deleteIfExists(whole);
+        Files.deleteIfExists(file);
         Files.deleteIfExists(partial);
         Files.deleteIfExists(journal);
         Files.deleteIfExists(pieces);

@@ -4,15 +4,15 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Optional;
 
-/** Pieces of models that are whole and checked on this machine. Safe for use by many threads. */
+/** The complete, verified model pieces available on this machine. Thread-safe. */
 @FunctionalInterface
 public interface TensorCatalog {
-    /** A piece at hand; its file stays until it is closed. */
+    /** An open piece. Its file is not evicted until the handle is closed. */
     interface Handle extends AutoCloseable {
         /** Length in bytes. */
         long bytes();
 
-        /** Fills {@code destination} with the bytes from {@code offset} on. */
+        /** Fills {@code destination} with the bytes starting at {@code offset}. */
         void read(long offset, ByteBuffer destination) throws IOException;
 
         @Override
@@ -20,10 +20,10 @@ public interface TensorCatalog {
     }
 
     /**
-     * Looks a piece up.
+     * Looks up and opens a piece.
      *
      * @param modelId {@code name@digest}
-     * @param piece name of the tensor; {@link Piece#KEY_VALUES} for the key-value section
+     * @param piece the tensor name, or {@link Piece#KEY_VALUES} for the key-value section
      */
     Optional<Handle> find(String modelId, String piece);
 }

@@ -13,16 +13,13 @@ import java.nio.ByteBuffer;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
 
-/**
- * Serves pieces of models to workers. Sends no faster than the receiver takes, so a fetch holds one
- * chunk in memory.
- */
+/** Serves model pieces to workers. Respects gRPC flow control, so each fetch buffers one chunk. */
 public final class TensorService extends TensorsGrpc.TensorsImplBase {
-    /** Fetches served at the same time. */
+    /** Maximum concurrent fetches. */
     static final int MAX_FETCHES = 64;
 
     private final TensorCatalog catalog;
-    private final Semaphore room = new Semaphore(MAX_FETCHES);
+    private final Semaphore permits = new Semaphore(MAX_FETCHES);
 
     public TensorService(TensorCatalog catalog) {
         this.catalog = catalog;
@@ -30,10 +27,10 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
 
     @Override
     public void fetch(FetchRequest request, StreamObserver<FetchChunk> observer) {
-        ServerCallStreamObserver<FetchChunk> receiver =
+        ServerCallStreamObserver<FetchChunk> responses =
                 (ServerCallStreamObserver<FetchChunk>) observer;
-        if (!room.tryAcquire()) {
-            receiver.onError(
+        if (!permits.tryAcquire()) {
+            responses.onError(
                     Status.RESOURCE_EXHAUSTED
                             .withDescription(
                                     "this node serves %d fetches already; try again in a second"
@@ -43,104 +40,104 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
         }
         Optional<TensorCatalog.Handle> found =
                 catalog.find(request.getModelId(), request.getTensor());
-        Runnable done = RunOnce.of(() -> release(found));
-        Status refused = refusal(request, found);
-        if (!refused.isOk()) {
-            done.run();
-            receiver.onError(refused.asRuntimeException());
+        Runnable onDone = RunOnce.of(() -> release(found));
+        Status status = validate(request, found);
+        if (!status.isOk()) {
+            onDone.run();
+            responses.onError(status.asRuntimeException());
             return;
         }
-        new Transfer(request, found.orElseThrow(), receiver, done).start();
+        new Transfer(request, found.orElseThrow(), responses, onDone).start();
     }
 
     private void release(Optional<TensorCatalog.Handle> found) {
         found.ifPresent(TensorCatalog.Handle::close);
-        room.release();
+        permits.release();
     }
 
-    private static Status refusal(FetchRequest request, Optional<TensorCatalog.Handle> found) {
+    private static Status validate(FetchRequest request, Optional<TensorCatalog.Handle> found) {
         if (found.isEmpty()) {
-            String what =
+            String description =
                     request.getTensor().isEmpty()
                             ? "the key-value section"
-                            : "tensor " + shown(request.getTensor());
+                            : "tensor " + sanitize(request.getTensor());
             return Status.NOT_FOUND.withDescription(
                     "%s of %s is not held here; ask another of the model's sources"
-                            .formatted(what, shown(request.getModelId())));
+                            .formatted(description, sanitize(request.getModelId())));
         }
         long bytes = found.get().bytes();
         long offset = request.getOffset();
-        boolean inside =
+        boolean inRange =
                 offset >= 0
                         && offset <= bytes
                         && request.getLength() >= 0
                         && request.getLength() <= bytes - offset;
-        return inside
+        return inRange
                 ? Status.OK
                 : Status.OUT_OF_RANGE.withDescription(
                         "%d bytes from %d on were asked for, and it has %d"
                                 .formatted(request.getLength(), offset, bytes));
     }
 
-    private static String shown(String text) {
+    private static String sanitize(String text) {
         String start = text.length() <= 160 ? text : text.substring(0, 160) + "…";
         return start.replaceAll("\\p{Cntrl}", "?");
     }
 
-    /** One fetch. gRPC calls it from one thread at a time. */
+    /** The state of one fetch. gRPC never calls it concurrently. */
     private static final class Transfer {
-        private final TensorCatalog.Handle held;
-        private final ServerCallStreamObserver<FetchChunk> receiver;
-        private final Runnable done;
+        private final TensorCatalog.Handle piece;
+        private final ServerCallStreamObserver<FetchChunk> responses;
+        private final Runnable onDone;
         private final long end;
-        private long next;
-        private boolean over;
+        private long nextOffset;
+        private boolean finished;
 
         Transfer(
                 FetchRequest request,
-                TensorCatalog.Handle held,
-                ServerCallStreamObserver<FetchChunk> receiver,
-                Runnable done) {
-            this.held = held;
-            this.receiver = receiver;
-            this.done = done;
-            this.next = request.getOffset();
-            this.end = request.getLength() == 0 ? held.bytes() : next + request.getLength();
+                TensorCatalog.Handle piece,
+                ServerCallStreamObserver<FetchChunk> responses,
+                Runnable onDone) {
+            this.piece = piece;
+            this.responses = responses;
+            this.onDone = onDone;
+            this.nextOffset = request.getOffset();
+            this.end = request.getLength() == 0 ? piece.bytes() : nextOffset + request.getLength();
         }
 
         void start() {
-            receiver.setOnCancelHandler(done);
-            receiver.setOnCloseHandler(done);
-            receiver.setOnReadyHandler(this::send);
+            responses.setOnCancelHandler(onDone);
+            responses.setOnCloseHandler(onDone);
+            responses.setOnReadyHandler(this::send);
             send();
         }
 
         private void send() {
-            if (over) {
+            if (finished) {
                 return;
             }
             try {
-                while (next < end && receiver.isReady() && !receiver.isCancelled()) {
-                    receiver.onNext(chunk());
+                while (nextOffset < end && responses.isReady() && !responses.isCancelled()) {
+                    responses.onNext(nextChunk());
                 }
-                if (next == end) {
-                    over = true;
-                    receiver.onCompleted();
+                if (nextOffset == end) {
+                    finished = true;
+                    responses.onCompleted();
                 }
             } catch (IOException e) {
-                over = true;
-                receiver.onError(
+                finished = true;
+                responses.onError(
                         Status.UNAVAILABLE
                                 .withDescription("reading it failed: " + e.getMessage())
                                 .asRuntimeException());
             }
         }
 
-        private FetchChunk chunk() throws IOException {
-            int count = (int) Math.min(Limits.MAX_TENSOR_CHUNK_BYTES, end - next);
+        private FetchChunk nextChunk() throws IOException {
+            int count = (int) Math.min(Limits.MAX_TENSOR_CHUNK_BYTES, end - nextOffset);
             ByteBuffer bytes = ByteBuffer.allocate(count);
-            held.read(next, bytes);
-            next += count;
+            piece.read(nextOffset, bytes);
+            nextOffset += count;
             return FetchChunk.newBuilder()
                     .setData(UnsafeByteOperations.unsafeWrap(bytes.flip()))
                     .build();

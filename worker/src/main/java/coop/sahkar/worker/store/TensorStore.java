@@ -23,33 +23,33 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A directory of shards, bounded in size. A file stands under its own name only when it is
- * complete; one found at start is checked, piece by piece, before it is used, and what is damaged
- * is fetched again. Safe for use by many threads; one process at a time.
+ * A size-limited directory of shards. A file gets its final name only when it is complete. Files
+ * found at startup are verified piece by piece before use, and damaged pieces are downloaded again.
+ * Thread-safe, but only one process may use a directory at a time.
  */
 public final class TensorStore implements TensorCatalog {
     private static final Logger LOG = LoggerFactory.getLogger(TensorStore.class);
 
-    /** Binary digits behind the first that are told of the room on a disk. */
-    private static final int ROOM_DIGITS = 4;
+    /** Bits after the leading one that are kept when rounding the reported capacity. */
+    private static final int CAPACITY_PRECISION_BITS = 4;
 
     private final Time time;
     private final Path directory;
     private final FileOpener opener;
-    private final StoreIndex shelf;
+    private final StoreIndex index;
     private final ConcurrentMap<StoredKey, ReentrantLock> locks = new ConcurrentHashMap<>();
 
     private TensorStore(Path directory, long maxBytes, FileOpener opener, Time time) {
         this.time = time;
         this.directory = directory;
         this.opener = opener;
-        this.shelf = new StoreIndex(maxBytes);
+        this.index = new StoreIndex(maxBytes);
     }
 
     /**
-     * Opens a store, creating its directory if need be.
+     * Opens a store, creating its directory if necessary.
      *
-     * @param maxBytes disk space it may take
+     * @param maxBytes the disk space limit
      */
     public static TensorStore open(Path directory, long maxBytes, Time time) throws IOException {
         return open(directory, maxBytes, FileOpener.DISK, time);
@@ -63,34 +63,34 @@ public final class TensorStore implements TensorCatalog {
         return store;
     }
 
-    /** Bytes its files take, those that are being fetched counted in full. */
+    /** Returns the size of all files, counting partial downloads at their full size. */
     public long usedBytes() {
-        return shelf.usedBytes();
+        return index.usedBytes();
     }
 
     /**
-     * Bytes that its files could take in all, on a disk that others fill, too. The last digits are
-     * left out: who plans with it need not hear of every file that somebody writes. At least 1,
-     * since 0 says nothing.
+     * Returns the total size that the store could reach, given its limit and the free disk space.
+     * Rounded down so that unrelated disk writes do not keep changing the planner's input. At least
+     * 1, because 0 means unknown.
      */
-    public long roomBytes() {
-        long room = Math.min(shelf.maxBytes(), shelf.usedBytes() + usable(directory));
-        return Math.max(1, room & -(Long.highestOneBit(room) >> ROOM_DIGITS));
+    public long capacityBytes() {
+        long capacity = Math.min(index.maxBytes(), index.usedBytes() + usableSpace(directory));
+        return Math.max(1, capacity & -(Long.highestOneBit(capacity) >> CAPACITY_PRECISION_BITS));
     }
 
-    /** From now on these are not deleted to make room, and only these: nobody else has them. */
-    public void lastCopies(Collection<ShardKey> shards) {
+    /** Replaces the set of shards that must not be evicted because no other node has them. */
+    public void setLastCopies(Collection<ShardKey> shards) {
         Set<StoredKey> keys = new TreeSet<>();
         for (ShardKey shard : shards) {
             keys.add(StoredKey.shard(shard.modelId(), shard.span()));
             keys.add(StoredKey.keyValues(shard.modelId()));
         }
-        shelf.lastCopies(keys);
+        index.setLastCopies(keys);
     }
 
-    /** Shards that lie here complete, whether anybody uses them now or not. */
+    /** Returns the complete shards on disk, whether or not they are in use. */
     public List<ShardKey> shards() {
-        return shelf.complete().stream().flatMap(key -> key.shard().stream()).toList();
+        return index.completeFiles().stream().flatMap(key -> key.shard().stream()).toList();
     }
 
     private record ExistingFile(
@@ -98,41 +98,41 @@ public final class TensorStore implements TensorCatalog {
 
     private void scan() throws IOException {
         List<ExistingFile> found = new ArrayList<>();
-        try (var lists = Files.find(directory, 2, (path, _) -> isPieceList(path))) {
-            for (Path list : lists.toList()) {
-                look(list).ifPresent(found::add);
+        try (var indexFiles = Files.find(directory, 2, (path, _) -> isPieceIndex(path))) {
+            for (Path indexFile : indexFiles.toList()) {
+                inspect(indexFile).ifPresent(found::add);
             }
         }
         found.sort(Comparator.comparing(ExistingFile::lastUse));
-        found.forEach(one -> shelf.found(one.key(), one.bytes(), one.pieces()));
+        found.forEach(file -> index.addExisting(file.key(), file.bytes(), file.pieces()));
     }
 
-    private static boolean isPieceList(Path path) {
+    private static boolean isPieceIndex(Path path) {
         return String.valueOf(path.getFileName()).endsWith(StoredPaths.PIECES_SUFFIX);
     }
 
-    private Optional<ExistingFile> look(Path list) throws IOException {
-        String name = String.valueOf(list.getFileName());
-        String label = name.substring(0, name.length() - StoredPaths.PIECES_SUFFIX.length());
-        Path parent = list.getParent();
+    private Optional<ExistingFile> inspect(Path indexFile) throws IOException {
+        String name = String.valueOf(indexFile.getFileName());
+        String fileName = name.substring(0, name.length() - StoredPaths.PIECES_SUFFIX.length());
+        Path parent = indexFile.getParent();
         try {
             StoredKey key =
                     new StoredKey(
-                            parent == null ? "" : String.valueOf(parent.getFileName()), label);
+                            parent == null ? "" : String.valueOf(parent.getFileName()), fileName);
             StoredPaths paths = paths(key);
-            long bytes = Math.max(size(paths.whole()), size(paths.partial()));
-            FileTime lastUse = Files.getLastModifiedTime(list);
-            return Optional.of(new ExistingFile(key, bytes, lastUse, complete(paths)));
+            long bytes = Math.max(size(paths.file()), size(paths.partial()));
+            FileTime lastUse = Files.getLastModifiedTime(indexFile);
+            return Optional.of(new ExistingFile(key, bytes, lastUse, readIndexIfComplete(paths)));
         } catch (IllegalArgumentException e) {
-            LOG.warn("{} is not one of our files and is left alone", list);
+            LOG.warn("{} is not one of our files and is left alone", indexFile);
             return Optional.empty();
         }
     }
 
-    /** The pieces of a file that an earlier run completed. */
-    private static @Nullable PieceIndex complete(StoredPaths paths) throws IOException {
+    /** Returns the piece index of a file that an earlier run completed; otherwise null. */
+    private static @Nullable PieceIndex readIndexIfComplete(StoredPaths paths) throws IOException {
         try {
-            return Files.exists(paths.whole())
+            return Files.exists(paths.file())
                     ? PieceIndex.decode(Files.readString(paths.pieces()))
                     : null;
         } catch (IllegalArgumentException | CharacterCodingException e) {
@@ -146,10 +146,10 @@ public final class TensorStore implements TensorCatalog {
     }
 
     /**
-     * Makes a file complete: takes it as it lies, or checks it, or fetches what it lacks.
+     * Returns a complete, pinned file, verifying it or downloading missing pieces as needed.
      *
-     * @throws StoreException if it cannot be had; what was fetched stays for the next try, unless
-     *     the disk is full
+     * @throws StoreException on failure; downloaded data is kept for a retry unless the disk is
+     *     full
      */
     StoredFile obtain(
             StoredKey key,
@@ -162,54 +162,55 @@ public final class TensorStore implements TensorCatalog {
         lock.lockInterruptibly();
         try {
             PieceIndex pieces = PieceIndex.of(layout);
-            if (!shelf.hold(key, pieces)) {
-                admit(key, layout.fileBytes());
-                boolean kept = false;
+            if (!index.pin(key, pieces)) {
+                reserve(key, layout.fileBytes());
+                boolean succeeded = false;
                 try {
-                    fill(key, layout, fetcher, progress, cancellation);
-                    shelf.checked(key, pieces);
-                    kept = true;
+                    download(key, layout, fetcher, progress, cancellation);
+                    index.markVerified(key, pieces);
+                    succeeded = true;
                 } finally {
-                    if (!kept) {
-                        shelf.release(key);
+                    if (!succeeded) {
+                        index.unpin(key);
                     }
                 }
             }
-            progress.at(layout.pieceBytes(), layout.pieceBytes());
+            progress.onProgress(layout.pieceBytes(), layout.pieceBytes());
             return new StoredFile(
-                    paths(key).whole(), layout.fileBytes(), RunOnce.of(() -> shelf.release(key)));
+                    paths(key).file(), layout.fileBytes(), RunOnce.of(() -> index.unpin(key)));
         } finally {
             lock.unlock();
         }
     }
 
-    private void admit(StoredKey key, long bytes) throws StoreException {
-        StoreIndex.Reservation room = shelf.admit(key, bytes);
-        for (StoredKey evicted : room.evicted()) {
-            LOG.info("{} of {} is deleted to make room", evicted.label(), evicted.modelId());
+    private void reserve(StoredKey key, long bytes) throws StoreException {
+        StoreIndex.Reservation reservation = index.reserve(key, bytes);
+        for (StoredKey evicted : reservation.evicted()) {
+            LOG.info("{} of {} is deleted to make room", evicted.fileName(), evicted.modelId());
             try {
                 paths(evicted).delete();
             } catch (IOException e) {
-                LOG.warn("{} could not be deleted: {}", evicted.label(), e.toString());
+                LOG.warn("{} could not be deleted: {}", evicted.fileName(), e.toString());
             }
         }
-        if (!room.fits()) {
+        if (!reservation.fits()) {
             throw new StoreException(
                     ("%s of %s needs %d MB of disk, which is more than the %d MB that may be used%s."
                                     + " Allow more with --disk.")
                             .formatted(
-                                    key.label(),
+                                    key.fileName(),
                                     key.modelId(),
                                     megabytes(bytes),
-                                    shelf.maxBytes() / 1_000_000,
-                                    room.heldBytes() == 0
+                                    index.maxBytes() / 1_000_000,
+                                    reservation.pinnedBytes() == 0
                                             ? ""
                                             : " beside the %d MB of what is served now or lies nowhere else"
-                                                    .formatted(megabytes(room.heldBytes()))));
+                                                    .formatted(
+                                                            megabytes(reservation.pinnedBytes()))));
         }
     }
 
-    private void fill(
+    private void download(
             StoredKey key,
             ShardLayout layout,
             PieceFetcher fetcher,
@@ -221,21 +222,21 @@ public final class TensorStore implements TensorCatalog {
             if (prepare(paths, layout, progress, cancellation)) {
                 return;
             }
-            shelf.lost(key);
+            index.invalidate(key);
             try (PartialFile file =
                     PartialFile.open(paths, layout, opener, progress, cancellation)) {
                 new ParallelFetch(fetcher, cancellation).run(file.missing());
                 file.finish();
             }
         } catch (IOException e) {
-            throw broken(key, paths, e);
+            throw toStoreException(key, paths, e);
         }
     }
 
     /**
-     * Settles what an earlier run left.
+     * Verifies or discards the files of an earlier run.
      *
-     * @return whether the file is complete and right
+     * @return true if the file is complete and intact
      */
     private boolean prepare(
             StoredPaths paths,
@@ -244,7 +245,7 @@ public final class TensorStore implements TensorCatalog {
             Cancellation cancellation)
             throws IOException {
         String expected = PieceIndex.of(layout).encode();
-        Files.createDirectories(paths.whole().toAbsolutePath().getParent());
+        Files.createDirectories(paths.file().toAbsolutePath().getParent());
         if (!Files.exists(paths.pieces()) || !Files.readString(paths.pieces()).equals(expected)) {
             paths.delete();
             Files.writeString(paths.pieces(), expected);
@@ -252,18 +253,18 @@ public final class TensorStore implements TensorCatalog {
             return false;
         }
         Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
-        return Files.exists(paths.whole())
-                && FileVerifier.passes(paths, layout, progress, cancellation);
+        return Files.exists(paths.file())
+                && FileVerifier.verify(paths, layout, progress, cancellation);
     }
 
-    /** Makes a sentence of a disk's failure; a full disk gets its space back. */
-    private StoreException broken(StoredKey key, StoredPaths paths, IOException failure) {
-        long free = usable(directory);
+    /** Converts an I/O error into a user-facing one. If the disk is full, deletes the download. */
+    private StoreException toStoreException(StoredKey key, StoredPaths paths, IOException failure) {
+        long free = usableSpace(directory);
         String message = String.valueOf(failure.getMessage());
         boolean full = message.contains("No space left") || message.contains("not enough space");
         if (!full) {
             return new StoreException(
-                    "%s could not be written: %s".formatted(paths.whole(), failure), failure);
+                    "%s could not be written: %s".formatted(paths.file(), failure), failure);
         }
         try {
             paths.delete();
@@ -274,16 +275,16 @@ public final class TensorStore implements TensorCatalog {
                 ("the disk under %s is full (%d MB were left), so %s of %s could not be stored."
                                 + " Free some space or lend less of it.")
                         .formatted(
-                                paths.whole().getParent(),
+                                paths.file().getParent(),
                                 megabytes(free),
-                                key.label(),
+                                key.fileName(),
                                 key.modelId()),
                 failure);
     }
 
-    private static long usable(Path folder) {
+    private static long usableSpace(Path path) {
         try {
-            return Files.getFileStore(folder).getUsableSpace();
+            return Files.getFileStore(path).getUsableSpace();
         } catch (IOException e) {
             return 0;
         }
@@ -291,14 +292,14 @@ public final class TensorStore implements TensorCatalog {
 
     @Override
     public Optional<Handle> find(String modelId, String piece) {
-        return shelf.locate(modelId, piece).flatMap(this::open);
+        return index.locateAndPin(modelId, piece).flatMap(this::open);
     }
 
     private Optional<Handle> open(StoreIndex.Location location) {
-        Runnable release = () -> shelf.release(location.key());
+        Runnable release = () -> index.unpin(location.key());
         try {
             FileChannel channel =
-                    FileChannel.open(paths(location.key()).whole(), StandardOpenOption.READ);
+                    FileChannel.open(paths(location.key()).file(), StandardOpenOption.READ);
             Piece piece = location.placed().piece();
             return Optional.of(
                     new FileRange(
@@ -322,7 +323,7 @@ public final class TensorStore implements TensorCatalog {
     }
 
     private StoredPaths paths(StoredKey key) {
-        return StoredPaths.of(directory.resolve(key.modelId()), key.label());
+        return StoredPaths.of(directory.resolve(key.modelId()), key.fileName());
     }
 
     private static long megabytes(long bytes) {

@@ -16,9 +16,8 @@ import io.grpc.Metadata;
 import io.grpc.Status;
 import java.io.IOException;
 
-/** A node of the pool that serves the Tensors service: {@code sahkar://host:port}. */
+/** A pool node that serves the Tensors gRPC service at {@code sahkar://host:port}. */
 final class WorkerSource implements Source {
-    /** How the addresses of such sources begin. */
     static final String SCHEME = "sahkar://";
 
     private static final int ENVELOPE_BYTES = 1024;
@@ -65,7 +64,7 @@ final class WorkerSource implements Source {
                             .build());
             call.halfClose();
             new Download(queue, () -> call.request(1), stallMillis, time)
-                    .pump(piece.bytes() - from, sink, cancellation);
+                    .transfer(piece.bytes() - from, sink, cancellation);
         } finally {
             call.cancel("no more is wanted", null);
         }
@@ -88,20 +87,20 @@ final class WorkerSource implements Source {
         @Override
         public void onMessage(FetchChunk chunk) {
             ByteString data = chunk.getData();
-            queue.bytes(data.asReadOnlyByteBuffer());
+            queue.add(data.asReadOnlyByteBuffer());
         }
 
         @Override
         public void onClose(Status status, Metadata trailers) {
             if (status.isOk()) {
-                queue.end();
+                queue.complete();
             } else if (status.getCode() == Status.Code.NOT_FOUND) {
-                queue.failed(
+                queue.fail(
                         new SourceException(
-                                SourceException.Kind.LACKS_PIECE,
-                                "it does not hold " + piece.described()));
+                                SourceException.Kind.MISSING_PIECE,
+                                "it does not hold " + piece.description()));
             } else {
-                queue.failed(
+                queue.fail(
                         new SourceException(
                                 SourceException.Kind.UNAVAILABLE, SpokenStatus.of(status)));
             }

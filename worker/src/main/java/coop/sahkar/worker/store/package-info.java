@@ -1,6 +1,6 @@
 /**
- * Shards on this machine's disk: fetched tensor by tensor from whoever has them, checked against
- * the manifest before use, kept within a bound, and served on to others.
+ * Shard storage on local disk. Shards are downloaded tensor by tensor from any available source,
+ * verified against the manifest before use, kept within a size limit and served to other workers.
  */
 @NullMarked
 package coop.sahkar.worker.store;

@@ -15,11 +15,11 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The proxies that the environment names, as curl reads it: {@code http_proxy} (in small letters
- * only), {@code https_proxy}, {@code all_proxy} and {@code no_proxy}.
+ * Selects proxies from environment variables, as curl does: {@code http_proxy} (lowercase only),
+ * {@code https_proxy}, {@code all_proxy} and {@code no_proxy}.
  */
 final class EnvProxySelector extends ProxySelector {
-    private static final int USUAL_PORT = 1080;
+    private static final int DEFAULT_PORT = 1080;
 
     private final Map<String, String> environment;
 
@@ -28,36 +28,37 @@ final class EnvProxySelector extends ProxySelector {
     }
 
     /**
-     * The proxy for an address; null for none.
+     * Returns the proxy for an address; null for a direct connection.
      *
-     * @throws IOException in a sentence, if it cannot be used
+     * @throws IOException with a user-facing message, if the proxy setting is invalid
      */
     @Nullable URI proxyFor(URI address) throws IOException {
         String host = String.valueOf(address.getHost()).toLowerCase(Locale.ROOT);
-        String said =
+        String configured =
                 "https".equalsIgnoreCase(address.getScheme())
-                        ? first("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
-                        : first("http_proxy", "all_proxy", "ALL_PROXY");
-        if (said.isEmpty() || spared(host)) {
+                        ? firstNonEmpty("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
+                        : firstNonEmpty("http_proxy", "all_proxy", "ALL_PROXY");
+        if (configured.isEmpty() || bypassesProxy(host)) {
             return null;
         }
         try {
-            URI proxy = URI.create(said.contains("://") ? said : "http://" + said);
+            URI proxy =
+                    URI.create(configured.contains("://") ? configured : "http://" + configured);
             if ("http".equalsIgnoreCase(proxy.getScheme()) && proxy.getHost() != null) {
                 return proxy;
             }
         } catch (IllegalArgumentException e) {
-            throw new IOException(unusable(), e);
+            throw new IOException(invalidProxyMessage(), e);
         }
-        throw new IOException(unusable());
+        throw new IOException(invalidProxyMessage());
     }
 
-    private static String unusable() {
+    private static String invalidProxyMessage() {
         return "the proxy that the environment names cannot be used; it should read"
                 + " http://HOST:PORT, with USER:PASSWORD@ before HOST if need be";
     }
 
-    private String first(String... names) {
+    private String firstNonEmpty(String... names) {
         for (String name : names) {
             String value = environment.getOrDefault(name, "").strip();
             if (!value.isEmpty()) {
@@ -67,12 +68,12 @@ final class EnvProxySelector extends ProxySelector {
         return "";
     }
 
-    private boolean spared(String host) {
+    private boolean bypassesProxy(String host) {
         String bare = host.replaceAll("[\\[\\]]", "");
-        String names = first("no_proxy", "NO_PROXY").toLowerCase(Locale.ROOT);
-        for (String one : names.split("[,\\s]+", -1)) {
-            String name = one.replaceAll("[\\[\\]]", "").replaceFirst("^\\.", "");
-            if (one.equals("*")
+        String names = firstNonEmpty("no_proxy", "NO_PROXY").toLowerCase(Locale.ROOT);
+        for (String entry : names.split("[,\\s]+", -1)) {
+            String name = entry.replaceAll("[\\[\\]]", "").replaceFirst("^\\.", "");
+            if (entry.equals("*")
                     || (!name.isEmpty() && (bare.equals(name) || bare.endsWith("." + name)))) {
                 return true;
             }
@@ -87,7 +88,7 @@ final class EnvProxySelector extends ProxySelector {
             if (proxy == null) {
                 return List.of(Proxy.NO_PROXY);
             }
-            int port = proxy.getPort() < 0 ? USUAL_PORT : proxy.getPort();
+            int port = proxy.getPort() < 0 ? DEFAULT_PORT : proxy.getPort();
             return List.of(
                     new Proxy(Proxy.Type.HTTP, new InetSocketAddress(proxy.getHost(), port)));
         } catch (IOException e) {
@@ -97,11 +98,14 @@ final class EnvProxySelector extends ProxySelector {
 
     @Override
     public void connectFailed(URI address, SocketAddress proxy, IOException failure) {
-        // whoever asked hears of it
+        // the request itself reports the failure
     }
 
-    /** What lets an address's proxy see who asks; null if it need not. */
-    @Nullable String loginFor(URI address) {
+    /**
+     * Returns the {@code Proxy-Authorization} value for an address; null if there are no
+     * credentials.
+     */
+    @Nullable String authorizationFor(URI address) {
         try {
             URI proxy = proxyFor(address);
             String user = proxy == null ? null : proxy.getRawUserInfo();
@@ -109,15 +113,18 @@ final class EnvProxySelector extends ProxySelector {
                 return null;
             }
             String[] parts = user.split(":", 2);
-            String pair = decoded(parts[0]) + ":" + decoded(parts.length == 2 ? parts[1] : "");
-            byte[] bytes = pair.getBytes(StandardCharsets.UTF_8);
+            String credentials =
+                    percentDecode(parts[0])
+                            + ":"
+                            + percentDecode(parts.length == 2 ? parts[1] : "");
+            byte[] bytes = credentials.getBytes(StandardCharsets.UTF_8);
             return "Basic " + Base64.getEncoder().encodeToString(bytes);
         } catch (IOException e) {
             return null;
         }
     }
 
-    private static String decoded(String text) {
+    private static String percentDecode(String text) {
         return URLDecoder.decode(text.replace("+", "%2B"), StandardCharsets.UTF_8);
     }
 }

@@ -7,68 +7,72 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * The model hub as this machine reaches it: {@code HF_ENDPOINT} names a mirror, {@code HF_TOKEN}
- * lets into what needs an account.
+ * The Hugging Face endpoint to use. {@code HF_ENDPOINT} selects a mirror, and {@code HF_TOKEN}
+ * grants access to gated and private repositories.
  *
- * @param address without a slash at the end
- * @param token empty if there is none
+ * @param address the base URL, without a trailing slash
+ * @param token the access token; empty if none
  */
 public record HubEndpoint(URI address, String token) {
-    private static final String USUAL = "https://huggingface.co";
+    private static final String DEFAULT_ADDRESS = "https://huggingface.co";
     private static final Set<String> HOSTS =
             Set.of("huggingface.co", "www.huggingface.co", "hf.co");
 
     /**
-     * Reads the environment.
+     * Reads the endpoint from environment variables.
      *
-     * @throws IllegalArgumentException in a sentence, if it names no address
+     * @throws IllegalArgumentException with a user-facing message, if {@code HF_ENDPOINT} is
+     *     invalid
      */
     public static HubEndpoint of(Map<String, String> environment) {
-        String said = environment.getOrDefault("HF_ENDPOINT", "").strip();
-        String address = (said.isEmpty() ? USUAL : said).replaceAll("/+$", "");
+        String configured = environment.getOrDefault("HF_ENDPOINT", "").strip();
+        String address =
+                (configured.isEmpty() ? DEFAULT_ADDRESS : configured).replaceAll("/+$", "");
         URI uri;
         try {
             uri = URI.create(address);
         } catch (IllegalArgumentException e) {
-            throw new IllegalArgumentException(wrong(address), e);
+            throw new IllegalArgumentException(invalidEndpointMessage(address), e);
         }
-        boolean web = "https".equals(uri.getScheme()) || "http".equals(uri.getScheme());
-        if (!web || uri.getHost() == null || uri.getRawUserInfo() != null) {
-            throw new IllegalArgumentException(wrong(address));
+        boolean isHttp = "https".equals(uri.getScheme()) || "http".equals(uri.getScheme());
+        if (!isHttp || uri.getHost() == null || uri.getRawUserInfo() != null) {
+            throw new IllegalArgumentException(invalidEndpointMessage(address));
         }
         return new HubEndpoint(uri, environment.getOrDefault("HF_TOKEN", "").strip());
     }
 
-    private static String wrong(String address) {
+    private static String invalidEndpointMessage(String address) {
         return "HF_ENDPOINT is \"%s\"; it should read https://HOST".formatted(address);
     }
 
-    /** Whether a host's name is the hub's own. */
+    /** Returns true for the official Hugging Face host names. */
     public static boolean isHub(String host) {
         return HOSTS.contains(host.toLowerCase(Locale.ROOT));
     }
 
-    /** The same address at the mirror, if it is one of the hub. */
-    public URI mirrored(URI wanted) {
-        boolean hub = wanted.getHost() != null && isHub(wanted.getHost()) && wanted.getPort() < 0;
-        return hub ? URI.create(address + String.valueOf(wanted.getRawPath())) : wanted;
+    /**
+     * Rewrites a Hugging Face URL to the configured endpoint. Other URLs are returned unchanged.
+     */
+    public URI mirrored(URI url) {
+        boolean isHubUrl = url.getHost() != null && isHub(url.getHost()) && url.getPort() < 0;
+        return isHubUrl ? URI.create(address + String.valueOf(url.getRawPath())) : url;
     }
 
-    /** What lets into this address; empty for every other host than the hub's. */
-    Optional<String> tokenFor(URI wanted) {
-        return token.isEmpty() || !origin(wanted).equals(origin(address))
+    /** Returns the access token if the URL has the endpoint's origin; otherwise empty. */
+    Optional<String> tokenFor(URI url) {
+        return token.isEmpty() || !origin(url).equals(origin(address))
                 ? Optional.empty()
                 : Optional.of(token);
     }
 
     private static String origin(URI uri) {
         String scheme = String.valueOf(uri.getScheme()).toLowerCase(Locale.ROOT);
-        int usual = scheme.equals("https") ? 443 : 80;
-        int port = uri.getPort() < 0 ? usual : uri.getPort();
+        int defaultPort = scheme.equals("https") ? 443 : 80;
+        int port = uri.getPort() < 0 ? defaultPort : uri.getPort();
         return scheme + "://" + String.valueOf(uri.getHost()).toLowerCase(Locale.ROOT) + ":" + port;
     }
 
-    /** Without the token. */
+    /** Omits the token. */
     @Override
     public String toString() {
         return address.toString();

@@ -9,19 +9,20 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Asks web servers through this machine's proxies. Redirects are followed by hand, since the JDK's
- * client would hand the hub's token to whatever host a redirect names.
+ * An HTTP client that uses the environment's proxies. Callers follow redirects manually, because
+ * the JDK client would send the hub token to any host that a redirect names.
  */
 public final class WebClient implements AutoCloseable {
-    /** Redirects followed for one answer. */
+    /** Maximum redirects followed for one request. */
     public static final int MAX_REDIRECTS = 10;
 
-    private static final String PROXY_LOGIN = "jdk.http.auth.tunneling.disabledSchemes";
+    private static final String DISABLED_TUNNEL_AUTH_PROPERTY =
+            "jdk.http.auth.tunneling.disabledSchemes";
 
     static {
-        // else the JDK does not tell proxies the user's name and password on the way to HTTPS
-        if (System.getProperty(PROXY_LOGIN) == null) {
-            System.setProperty(PROXY_LOGIN, "");
+        // By default, the JDK does not send Basic credentials to a proxy when tunneling HTTPS.
+        if (System.getProperty(DISABLED_TUNNEL_AUTH_PROPERTY) == null) {
+            System.setProperty(DISABLED_TUNNEL_AUTH_PROPERTY, "");
         }
     }
 
@@ -36,10 +37,10 @@ public final class WebClient implements AutoCloseable {
     }
 
     /**
-     * Connects to nobody yet.
+     * Creates a client without connecting.
      *
-     * @param environment that names proxies, the hub's mirror and token
-     * @throws IllegalArgumentException in a sentence, if it names what cannot be used
+     * @param environment the variables that configure proxies, the hub endpoint and its token
+     * @throws IllegalArgumentException with a user-facing message, if a variable is invalid
      */
     public static WebClient of(Map<String, String> environment, Duration connectTimeout) {
         EnvProxySelector proxies = new EnvProxySelector(environment);
@@ -47,7 +48,7 @@ public final class WebClient implements AutoCloseable {
         proxies.select(URI.create("https://sahkar.invalid"));
         HttpClient client =
                 HttpClient.newBuilder()
-                        .version(HttpClient.Version.HTTP_1_1) // a connection for each download
+                        .version(HttpClient.Version.HTTP_1_1) // one connection per download
                         .followRedirects(HttpClient.Redirect.NEVER)
                         .proxy(proxies)
                         .connectTimeout(connectTimeout)
@@ -55,36 +56,40 @@ public final class WebClient implements AutoCloseable {
         return new WebClient(HubEndpoint.of(environment), proxies, client);
     }
 
-    /** The hub. */
     public HubEndpoint hub() {
         return hub;
     }
 
-    /** What sends {@linkplain #request requests}. */
-    public HttpClient client() {
+    /** Returns the client that sends the requests built by {@link #newRequest}. */
+    public HttpClient httpClient() {
         return client;
     }
 
     /**
-     * A request; it carries the hub's token if it goes to the hub. (An {@code Authenticator} would
-     * take that away.)
+     * Starts a request, with the hub token if it goes to the hub. Proxy credentials are set as a
+     * header because an {@code Authenticator} would strip the token.
      */
-    public HttpRequest.Builder request(URI address) {
+    public HttpRequest.Builder newRequest(URI address) {
         HttpRequest.Builder builder =
                 HttpRequest.newBuilder(address)
                         .header("User-Agent", "sahkar")
                         .header("Accept-Encoding", "identity");
         hub.tokenFor(address)
                 .ifPresent(token -> builder.header("Authorization", "Bearer " + token));
-        String login = proxies.loginFor(address);
-        if (login != null) {
-            builder.header("Proxy-Authorization", login); // which the JDK tells nobody else
+        String proxyAuthorization = proxies.authorizationFor(address);
+        if (proxyAuthorization != null) {
+            builder.header(
+                    "Proxy-Authorization",
+                    proxyAuthorization); // the JDK sends this only to the proxy
         }
         return builder;
     }
 
-    /** Where an answer sends whoever asked; empty if it sends him nowhere. */
-    public static Optional<URI> redirect(URI asked, int status, HttpHeaders headers) {
+    /**
+     * Returns a response's redirect target; empty if there is none, or it is invalid or downgrades
+     * HTTPS to HTTP.
+     */
+    public static Optional<URI> redirectTarget(URI requested, int status, HttpHeaders headers) {
         boolean redirects =
                 switch (status) {
                     case 301, 302, 303, 307, 308 -> true;
@@ -95,17 +100,17 @@ public final class WebClient implements AutoCloseable {
         }
         try {
             return headers.firstValue("Location")
-                    .map(asked::resolve)
-                    .filter(next -> next.getHost() != null && keepsSecret(asked, next));
+                    .map(requested::resolve)
+                    .filter(next -> next.getHost() != null && isSafeRedirect(requested, next));
         } catch (IllegalArgumentException e) {
             return Optional.empty();
         }
     }
 
-    private static boolean keepsSecret(URI asked, URI next) {
+    private static boolean isSafeRedirect(URI requested, URI next) {
         return "https".equalsIgnoreCase(next.getScheme())
                 || ("http".equalsIgnoreCase(next.getScheme())
-                        && "http".equalsIgnoreCase(asked.getScheme()));
+                        && "http".equalsIgnoreCase(requested.getScheme()));
     }
 
     @Override

@@ -1,4 +1,4 @@
-/** Asking web servers: proxies, redirects, and a model hub's token. */
+/** HTTP client support: proxies, redirects and model hub authentication. */
 @NullMarked
 package coop.sahkar.worker.web;
 

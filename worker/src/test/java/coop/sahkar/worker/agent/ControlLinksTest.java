@@ -89,7 +89,7 @@ class ControlLinksTest {
 
     private static final class Heard implements ControlEvents {
         @Override
-        public void revoked(String coordinator, Revocations revocations) {}
+        public void onRevocations(String coordinator, Revocations revocations) {}
 
         final List<String> welcomed = new CopyOnWriteArrayList<>();
         final List<Assignment> assigned = new CopyOnWriteArrayList<>();
@@ -99,35 +99,35 @@ class ControlLinksTest {
         final List<List<String>> gateways = new CopyOnWriteArrayList<>();
 
         @Override
-        public void known(String coordinator, ByteString relayToken) {
+        public void onRelayToken(String coordinator, ByteString relayToken) {
             tokens.add(relayToken.toStringUtf8());
         }
 
         @Override
-        public void dialled(String coordinator, Optional<String> fault) {
+        public void onReachability(String coordinator, Optional<String> fault) {
             dialled.add(fault);
         }
 
         @Override
-        public void welcomed(String coordinator, Welcome welcome) {
+        public void onWelcome(String coordinator, Welcome welcome) {
             welcomed.add(welcome.getCoordinatorId());
         }
 
         @Override
-        public void assigned(String coordinator, Assignment assignment) {
+        public void onAssignment(String coordinator, Assignment assignment) {
             assigned.add(assignment);
         }
 
         @Override
-        public void measure(String coordinator, MeasurePeers measure) {}
+        public void onMeasurePeers(String coordinator, MeasurePeers measure) {}
 
         @Override
-        public void coordinators(String coordinator, List<String> all) {
+        public void onCoordinators(String coordinator, List<String> all) {
             gateways.add(all);
         }
 
         @Override
-        public void detached(String coordinator, String why, DetachCause cause) {
+        public void onDetached(String coordinator, String why, DetachCause cause) {
             detached.add(why);
         }
     }
@@ -266,7 +266,7 @@ class ControlLinksTest {
         links.start(List.of(coordinator.address()));
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) == 1);
         generation.set(9);
-        links.changed();
+        links.reportNow();
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) == 2);
         assertThat(coordinator.received.getLast().getReport().getGeneration()).isEqualTo(9);
     }
@@ -301,7 +301,7 @@ class ControlLinksTest {
         await().untilAsserted(() ->
                 assertThat(links.known()).containsExactly("localhost:" + coordinator.port));
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) == 2);
-        links.changed();
+        links.reportNow();
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) == 3);
         assertThat(heard.welcomed).containsExactly("c1", "c1");
         assertThat(heard.detached).isEmpty();

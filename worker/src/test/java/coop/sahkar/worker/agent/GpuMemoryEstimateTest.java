@@ -23,22 +23,22 @@ class GpuMemoryEstimateTest {
                 .write(file, ProgressListener.NONE);
         long bytes = Files.size(file);
         GpuMemoryEstimate room = GpuMemoryEstimate.of(file, WHOLE, true, 256);
-        assertThat(room.layers(0)).isZero();
-        assertThat(room.layers(1L << 40)).isEqualTo(WHOLE.length() + 1);
+        assertThat(room.layersThatFit(0)).isZero();
+        assertThat(room.layersThatFit(1L << 40)).isEqualTo(WHOLE.length() + 1);
         int before = 0;
         for (long free = 0; free < (64L << 20) + 4 * bytes; free += bytes / 20) {
-            int layers = room.layers(free);
+            int layers = room.layersThatFit(free);
             assertThat(layers).isBetween(before, WHOLE.length() + 1);
             before = layers;
         }
         assertThat(before).isEqualTo(WHOLE.length() + 1);
         // Keys and values of 2 heads of 32 each for 6 blocks, in F16.
         long kv = 100_000L * 6 * 2 * 2 * 32 * 2;
-        assertThat(GpuMemoryEstimate.of(file, WHOLE, true, 100_000).layers(kv)).isLessThan(7);
-        assertThat(room.machineBytes(0)).isGreaterThan(bytes * 9 / 10);
+        assertThat(GpuMemoryEstimate.of(file, WHOLE, true, 100_000).layersThatFit(kv))
+                .isLessThan(7);
+        assertThat(room.hostBytes(0)).isGreaterThan(bytes * 9 / 10);
         for (int layers = 0; layers < WHOLE.length() + 1; layers++) {
-            assertThat(room.machineBytes(layers + 1))
-                    .isLessThanOrEqualTo(room.machineBytes(layers));
+            assertThat(room.hostBytes(layers + 1)).isLessThanOrEqualTo(room.hostBytes(layers));
         }
     }
 

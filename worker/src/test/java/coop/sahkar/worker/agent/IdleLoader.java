@@ -81,12 +81,12 @@ final class IdleLoader implements StageLoader {
         }
 
         @Override
-        public @Nullable OffloadedKv park(int sequence, long mostBytes) {
+        public @Nullable OffloadedKv offload(int sequence, long mostBytes) {
             return null;
         }
 
         @Override
-        public boolean unpark(OffloadedKv parked, int sequence) {
+        public boolean restore(OffloadedKv parked, int sequence) {
             return false;
         }
 
@@ -96,12 +96,12 @@ final class IdleLoader implements StageLoader {
         }
 
         @Override
-        public @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces) {
+        public @Nullable OffloadedKv importKv(int positions, List<ByteBuffer> pieces) {
             return null;
         }
 
         @Override
-        public TokenSampler sampler(Sampling sampling) {
+        public TokenSampler newSampler(Sampling sampling) {
             throw new UnsupportedOperationException("an idle stage does not sample");
         }
 
@@ -126,7 +126,7 @@ final class IdleLoader implements StageLoader {
         }
 
         @Override
-        public boolean endsGeneration(int token) {
+        public boolean isEndOfGeneration(int token) {
             return token == 0;
         }
     }

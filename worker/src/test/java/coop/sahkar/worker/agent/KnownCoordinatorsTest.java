@@ -14,25 +14,26 @@ class KnownCoordinatorsTest {
 
     @Test
     void areThereAgainAtTheNextStart() {
-        KnownCoordinators.in(data).keep(List.of("10.0.0.1:7311"));
-        KnownCoordinators.in(data).keep(List.of("10.0.0.1:7311", "10.0.0.2:7311"));
-        assertThat(KnownCoordinators.in(data).all())
+        KnownCoordinators.load(data).save(List.of("10.0.0.1:7311"));
+        KnownCoordinators.load(data).save(List.of("10.0.0.1:7311", "10.0.0.2:7311"));
+        assertThat(KnownCoordinators.load(data).all())
                 .containsExactly("10.0.0.1:7311", "10.0.0.2:7311");
     }
 
     @Test
     void helpToFindThePoolThatWasNamedAndNoOther() {
-        KnownCoordinators.in(data).keep(List.of("10.0.0.1:7311", "10.0.0.2:7311"));
-        KnownCoordinators known = KnownCoordinators.in(data);
-        assertThat(known.with(List.of("10.0.0.2:7311")))
+        KnownCoordinators.load(data).save(List.of("10.0.0.1:7311", "10.0.0.2:7311"));
+        KnownCoordinators known = KnownCoordinators.load(data);
+        assertThat(known.mergeWith(List.of("10.0.0.2:7311")))
                 .containsExactly("10.0.0.2:7311", "10.0.0.1:7311");
-        assertThat(known.with(List.of("192.168.7.7:7311"))).containsExactly("192.168.7.7:7311");
+        assertThat(known.mergeWith(List.of("192.168.7.7:7311")))
+                .containsExactly("192.168.7.7:7311");
     }
 
     @Test
     void areNoneWhereNothingWasKeptOrItCannotBeRead() throws IOException {
-        assertThat(KnownCoordinators.in(data).all()).isEmpty();
+        assertThat(KnownCoordinators.load(data).all()).isEmpty();
         Files.createDirectory(data.resolve("coordinators"));
-        assertThat(KnownCoordinators.in(data).all()).isEmpty();
+        assertThat(KnownCoordinators.load(data).all()).isEmpty();
     }
 }

@@ -18,21 +18,21 @@ class MachineTest {
                         "core id\t\t: 0",
                         "physical id\t: 0",
                         "core id\t\t: 1");
-        assertThat(Machine.cores(twoCoresFourThreads, 4)).isEqualTo(2);
-        assertThat(Machine.cores(twoCoresFourThreads, 1)).isEqualTo(1);
-        assertThat(Machine.cores(List.of(), 6)).isEqualTo(6);
+        assertThat(Machine.countPhysicalCores(twoCoresFourThreads, 4)).isEqualTo(2);
+        assertThat(Machine.countPhysicalCores(twoCoresFourThreads, 1)).isEqualTo(1);
+        assertThat(Machine.countPhysicalCores(List.of(), 6)).isEqualTo(6);
     }
 
     @Test
     void countsCachesAsAvailable() {
         List<String> meminfo = List.of("MemTotal: 100 kB", "MemFree: 10 kB", "MemAvailable: 50 kB");
-        assertThat(Machine.available(meminfo, 7)).isEqualTo(50 * 1024);
-        assertThat(Machine.available(List.of(), 7)).isEqualTo(7);
+        assertThat(Machine.parseAvailableBytes(meminfo, 7)).isEqualTo(50 * 1024);
+        assertThat(Machine.parseAvailableBytes(List.of(), 7)).isEqualTo(7);
     }
 
     @Test
     void lendsLessThanIsThere() {
-        assertThat(new Machine(1000, 900, 4).sensibleMemoryBytes()).isEqualTo(600);
-        assertThat(new Machine(1000, 100, 4).sensibleMemoryBytes()).isEqualTo(70);
+        assertThat(new Machine(1000, 900, 4).defaultLentBytes()).isEqualTo(600);
+        assertThat(new Machine(1000, 100, 4).defaultLentBytes()).isEqualTo(70);
     }
 }

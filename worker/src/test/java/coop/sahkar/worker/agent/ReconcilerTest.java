@@ -56,7 +56,7 @@ class ReconcilerTest {
             @Nullable String otherCells) {
         ObservedShard shard = at(A, phase, 10);
         assertThat(names(next(want(A), shard))).isEqualTo(text(wanted));
-        assertThat(names(next(DesiredState.NOTHING, shard))).isEqualTo(text(unwanted));
+        assertThat(names(next(DesiredState.EMPTY, shard))).isEqualTo(text(unwanted));
         DesiredState other = new DesiredState(2, List.of(wish(A, 1024)));
         assertThat(names(next(other, shard))).isEqualTo(text(otherCells));
     }
@@ -106,7 +106,7 @@ class ReconcilerTest {
         List<Action> actions =
                 next(want(A, B), at(A, ShardPhase.SERVING, 80), at(B, ShardPhase.FETCHED, 50));
         assertThat(actions).singleElement().isInstanceOf(Action.Fail.class);
-        assertThat(((Action.Fail) actions.getFirst()).why())
+        assertThat(((Action.Fail) actions.getFirst()).reason())
                 .contains("blocks 2 to 3 of m")
                 .contains("needs 50 MB")
                 .contains("100 MB lent")
@@ -118,8 +118,8 @@ class ReconcilerTest {
         DesiredState newer = new DesiredState(7, List.of(wish(A, 512)));
         DesiredState older = new DesiredState(6, List.of(wish(B, 512)));
         DesiredState same = new DesiredState(7, List.of(wish(B, 512)));
-        assertThat(newer.or(older)).isSameAs(newer);
-        assertThat(older.or(newer)).isSameAs(newer);
-        assertThat(newer.or(same)).isSameAs(same);
+        assertThat(newer.newest(older)).isSameAs(newer);
+        assertThat(older.newest(newer)).isSameAs(newer);
+        assertThat(newer.newest(same)).isSameAs(same);
     }
 }

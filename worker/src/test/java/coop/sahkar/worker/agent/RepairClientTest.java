@@ -82,7 +82,7 @@ class RepairClientTest {
                         Transport.OPEN,
                         TestDefaults.TIME)) {
             Problem why = Problem.of(Problem.Kind.WORKER_LOST, "The tail was lost.");
-            calls.ask(ticket(1, extendedSampling), Set.of(), why, answer::complete);
+            calls.requestRoute(ticket(1, extendedSampling), Set.of(), why, answer::complete);
             return answer.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         }
     }
@@ -135,6 +135,6 @@ class RepairClientTest {
         }
 
         @Override
-        public void peerLost(String workerId, String reason) {}
+        public void onPeerLost(String workerId, String reason) {}
     }
 }

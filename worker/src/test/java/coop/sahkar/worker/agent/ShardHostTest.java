@@ -197,7 +197,7 @@ class ShardHostTest {
         assertThat(host.shards())
                 .allSatisfy(shard -> {
                     assertThat(shard.bytesDone()).isEqualTo(shard.bytesTotal()).isPositive();
-                    assertThat(shard.report().getKvCells()).isEqualTo(CELLS);
+                    assertThat(shard.toReport().getKvCells()).isEqualTo(CELLS);
                 });
         assertThat(changes.get()).isGreaterThan(3);
     }
@@ -277,7 +277,7 @@ class ShardHostTest {
         host.assign(want(1, key(0, 2), key(2, 4)));
         awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
         host.leave();
-        host.letGo();
+        host.unassignAll();
         await().until(() -> host.awaitEmpty(0));
         assertThat(host.shards()).isEmpty();
         assertThat(loader.open).hasValue(0);

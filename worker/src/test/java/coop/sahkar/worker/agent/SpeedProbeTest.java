@@ -13,7 +13,7 @@ class SpeedProbeTest {
 
     @Test
     void measuresOnceForEachNumberOfThreads() throws Exception {
-        LlamaLibrary library = LlamaLibrary.old(directory.resolve("llama"));
+        LlamaLibrary library = LlamaLibrary.legacy(directory.resolve("llama"));
         long speed = new SpeedProbe(library, 1, directory, 0).bytesPerSecond();
         assertThat(speed).isBetween(10_000_000L, 10_000_000_000_000L);
         assertThat(directory.resolve("speed-probe.gguf")).doesNotExist();

@@ -97,7 +97,7 @@ class WorkerNodeTest {
     }
 
     private WorkerNode node(String name, WorkerOptions.Builder options) throws WorkerException {
-        WorkerNode node = WorkerNode.start(options.build(), WorkerListener.SILENT, time);
+        WorkerNode node = WorkerNode.start(options.build(), WorkerListener.NONE, time);
         nodes.add(node);
         await().until(() -> pool.attached(name));
         return node;
@@ -258,8 +258,7 @@ class WorkerNodeTest {
     @Test
     void letsNoSecondWorkerUseItsData() throws Exception {
         node("w1");
-        assertThatThrownBy(
-                        () -> WorkerNode.start(options("w1").build(), WorkerListener.SILENT, time))
+        assertThatThrownBy(() -> WorkerNode.start(options("w1").build(), WorkerListener.NONE, time))
                 .isInstanceOf(WorkerException.class)
                 .hasMessageContaining("another worker uses the data directory");
     }
@@ -269,7 +268,7 @@ class WorkerNodeTest {
         String endpoint = node("w1").self().endpoint();
         int port = Integer.parseInt(endpoint.substring(endpoint.lastIndexOf(':') + 1));
         WorkerOptions taken = options("w2").address("127.0.0.1", port, "127.0.0.1").build();
-        assertThatThrownBy(() -> WorkerNode.start(taken, WorkerListener.SILENT, time))
+        assertThatThrownBy(() -> WorkerNode.start(taken, WorkerListener.NONE, time))
                 .isInstanceOf(WorkerException.class)
                 .hasMessageContaining("cannot listen");
         node("w2");

@@ -58,7 +58,7 @@ final class TemplateTest {
     private static @Nullable String render(
             String template, Map<String, ?> variables, LocalDateTime now) {
         try {
-            return Template.of(template).render(variables, now, MANY);
+            return Template.parse(template).render(variables, now, MANY);
         } catch (TemplateException e) {
             assertThat(e.getMessage()).isNotBlank();
             return null;
@@ -144,7 +144,7 @@ final class TemplateTest {
         if (wanted.get("text") instanceof String text) {
             assertThat(render(source, variables, now)).isEqualTo(text);
         } else if ("template".equals(wanted.get("by"))) {
-            assertThatThrownBy(() -> Template.of(source).render(variables, now, MANY))
+            assertThatThrownBy(() -> Template.parse(source).render(variables, now, MANY))
                     .isInstanceOf(TemplateException.class)
                     .hasMessage(String.valueOf(wanted.get("refuses")));
         } else {
@@ -173,7 +173,7 @@ final class TemplateTest {
                 "{{ [1] * 999999999 }}",
             })
     void endlessTemplatesEnd(String template) {
-        assertThatThrownBy(() -> Template.of(template).render(Map.of(), NOW, MANY))
+        assertThatThrownBy(() -> Template.parse(template).render(Map.of(), NOW, MANY))
                 .isInstanceOfSatisfying(
                         TemplateException.class,
                         e -> assertThat(e.kind()).isEqualTo(TemplateException.Kind.ENDLESS));
@@ -197,10 +197,10 @@ final class TemplateTest {
 
     @Test
     void aMistakeIsNamedWithItsLine() {
-        assertThatThrownBy(() -> Template.of("a\nb\n{% iff x %}"))
+        assertThatThrownBy(() -> Template.parse("a\nb\n{% iff x %}"))
                 .hasMessage("line 3: the tag 'iff' is not known");
-        assertThatThrownBy(() -> Template.of("{{ 'x' }\n")).hasMessageStartingWith("line 1: ");
-        assertThatThrownBy(() -> Template.of("{% include '/etc/passwd' %}"))
+        assertThatThrownBy(() -> Template.parse("{{ 'x' }\n")).hasMessageStartingWith("line 1: ");
+        assertThatThrownBy(() -> Template.parse("{% include '/etc/passwd' %}"))
                 .hasMessageContaining("reads files");
     }
 }

@@ -50,7 +50,7 @@ class DraftModelTest {
                 new DraftModel(
                         "test",
                         () -> new LoadedStage(stage(cells), new Numbers()),
-                        ArithmeticStage.VOCABULARY,
+                        ArithmeticStage.VOCABULARY_SIZE,
                         TestDefaults.TIME);
         made.launch();
         return made;
@@ -59,7 +59,7 @@ class DraftModelTest {
     private record Numbers() implements Vocabulary {
         @Override
         public int size() {
-            return ArithmeticStage.VOCABULARY;
+            return ArithmeticStage.VOCABULARY_SIZE;
         }
 
         @Override
@@ -73,7 +73,7 @@ class DraftModelTest {
         }
 
         @Override
-        public boolean endsGeneration(int token) {
+        public boolean isEndOfGeneration(int token) {
             return false;
         }
     }
@@ -84,16 +84,16 @@ class DraftModelTest {
                 new DraftModel(
                         "test",
                         () -> new LoadedStage(new BrokenStage(), new Numbers()),
-                        ArithmeticStage.VOCABULARY,
+                        ArithmeticStage.VOCABULARY_SIZE,
                         TestDefaults.TIME);
         try (failing) {
             failing.launch();
             failing.ready().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
             Drafter drafter = new Drafter();
-            failing.follow(new SessionId(1, 2), TEXT, 0, drafter, told::release);
-            drafter.model().behind(TEXT, TEXT.length);
-            drafter.model().wants(1, true);
-            assertThat(failing.lost().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+            failing.attach(new SessionId(1, 2), TEXT, 0, drafter, told::release);
+            drafter.model().draftsAfter(TEXT, TEXT.length);
+            drafter.model().requestDrafts(1, true);
+            assertThat(failing.failure().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
                     .hasMessage("broken");
         }
     }
@@ -121,7 +121,7 @@ class DraftModelTest {
                 stage.compute(rows);
                 if (at + 1 >= text.length) {
                     all[at + 1] =
-                            TokenLogprob.of(stage.logits(0), ArithmeticStage.VOCABULARY, 0, 1)
+                            TokenLogprob.of(stage.logits(0), ArithmeticStage.VOCABULARY_SIZE, 0, 1)
                                     .getLast()
                                     .token();
                 }
@@ -133,16 +133,16 @@ class DraftModelTest {
     /** Catches what the model gives a drafter. */
     private DraftSource follow(SessionId session, int[] text, long restMillis) {
         Drafter drafter = new Drafter();
-        model.follow(session, text, restMillis, drafter, told::release);
+        model.attach(session, text, restMillis, drafter, told::release);
         return drafter.model();
     }
 
     /** Waits for so many guesses; there may be more of them, which are left out. */
     private int[] guesses(DraftSource source, int[] text, int count) throws InterruptedException {
-        DraftTokens made = source.behind(text, text.length);
+        DraftTokens made = source.draftsAfter(text, text.length);
         while (made.count() < count) {
-            source.wants(count, true);
-            made = source.behind(text, text.length);
+            source.requestDrafts(count, true);
+            made = source.draftsAfter(text, text.length);
             if (made.count() < count) {
                 assertThat(told.tryAcquire(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
             }
@@ -163,7 +163,7 @@ class DraftModelTest {
         other[TEXT.length] = likeliest(TEXT, 1)[0];
         other[TEXT.length + 1] = 7;
         assertThat(guesses(source, other, 4)).isEqualTo(likeliest(other, 4));
-        assertThat(source.nanosEach()).isPositive();
+        assertThat(source.nanosPerDraft()).isPositive();
     }
 
     @Test
@@ -194,8 +194,8 @@ class DraftModelTest {
         DraftSource source = follow(new SessionId(1, 1), TEXT, 0);
         assertThat(guesses(source, TEXT, 1)).hasSize(1);
         model.close();
-        assertThat(source.nanosEach()).isZero();
-        assertThat(source.behind(TEXT, TEXT.length).count()).isZero();
+        assertThat(source.nanosPerDraft()).isZero();
+        assertThat(source.draftsAfter(TEXT, TEXT.length).count()).isZero();
     }
 
     @Test

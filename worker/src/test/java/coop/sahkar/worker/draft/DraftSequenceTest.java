@@ -10,47 +10,47 @@ class DraftSequenceTest {
     private static final int[] TEXT = {1, 2, 3, 4, 5, 6, 7, 8};
 
     private static void compute(DraftSequence line, int most, int guess) {
-        int count = line.take(most).length;
-        line.computed(count);
-        line.guessed(guess, 90);
+        int count = line.nextBatch(most).length;
+        line.onComputed(count);
+        line.appendDraft(guess, 90);
     }
 
     @Test
     void itReadsTheTextAndGoesOnFromThere() {
         DraftSequence line = new DraftSequence(Arrays.copyOf(TEXT, 3));
-        assertThat(line.works()).isFalse();
-        line.wants(2);
+        assertThat(line.hasWork()).isFalse();
+        line.setLookahead(2);
         compute(line, 2, 9); // not the end of the text yet: that says nothing
-        assertThat(line.guesses().tokens()).isEmpty();
+        assertThat(line.drafts().tokens()).isEmpty();
         compute(line, 2, 4);
         compute(line, 2, 9);
-        assertThat(line.guesses().tokens()).containsExactly(4, 9);
-        assertThat(line.guesses().signs()).containsExactly(90, 90);
-        assertThat(line.works()).isFalse();
+        assertThat(line.drafts().tokens()).containsExactly(4, 9);
+        assertThat(line.drafts().confidences()).containsExactly(90, 90);
+        assertThat(line.hasWork()).isFalse();
     }
 
     @Test
     void whatCameTrueStaysAndTheRestIsForgotten() {
         DraftSequence line = new DraftSequence(Arrays.copyOf(TEXT, 3));
-        line.wants(3);
+        line.setLookahead(3);
         compute(line, 8, 4);
         compute(line, 8, 5);
         compute(line, 8, 9);
-        line.says(TEXT, 4);
-        assertThat(line.guesses().tokens()).containsExactly(5, 9);
-        line.says(TEXT, 6);
-        assertThat(line.guesses().tokens()).isEmpty();
-        assertThat(line.held()).isEqualTo(5);
-        assertThat(line.take(8)).containsExactly(6);
+        line.commit(TEXT, 4);
+        assertThat(line.drafts().tokens()).containsExactly(5, 9);
+        line.commit(TEXT, 6);
+        assertThat(line.drafts().tokens()).isEmpty();
+        assertThat(line.cached()).isEqualTo(5);
+        assertThat(line.nextBatch(8)).containsExactly(6);
     }
 
     @Test
     void theNextTurnKeepsWhatBothHaveInCommon() {
         DraftSequence line = new DraftSequence(TEXT);
-        line.wants(1);
+        line.setLookahead(1);
         compute(line, 8, 10);
-        line.begins(new int[] {1, 2, 3, 4, 11, 12});
-        assertThat(line.take(8)).containsExactly(11, 12);
+        line.reset(new int[] {1, 2, 3, 4, 11, 12});
+        assertThat(line.nextBatch(8)).containsExactly(11, 12);
     }
 
     /** Whatever comes between, what the KV is said to hold is the text. */
@@ -69,22 +69,22 @@ class DraftSequenceTest {
                 switch (random.nextInt(3)) {
                     case 0 -> {
                         known = Math.min(text.length, known + 1 + random.nextInt(4));
-                        line.says(text, known);
+                        line.commit(text, known);
                     }
-                    case 1 -> line.wants(random.nextInt(6));
+                    case 1 -> line.setLookahead(random.nextInt(6));
                     default -> {
                         if (underWay) {
                             System.arraycopy(rows, 0, kv, from, rows.length);
-                            line.computed(rows.length);
-                            line.guessed(random.nextInt(3), 50);
-                        } else if (line.works()) {
-                            rows = line.take(1 + random.nextInt(8));
-                            from = line.held();
+                            line.onComputed(rows.length);
+                            line.appendDraft(random.nextInt(3), 50);
+                        } else if (line.hasWork()) {
+                            rows = line.nextBatch(1 + random.nextInt(8));
+                            from = line.cached();
                         }
-                        underWay = !underWay && line.works() && rows.length > 0;
+                        underWay = !underWay && line.hasWork() && rows.length > 0;
                     }
                 }
-                int certain = Math.min(line.held(), known);
+                int certain = Math.min(line.cached(), known);
                 assertThat(Arrays.copyOf(kv, certain))
                         .as("seed %d, step %d", seed, step)
                         .isEqualTo(Arrays.copyOf(text, certain));

@@ -26,10 +26,10 @@ class DrafterTest {
 
     /** What it sends, once it has waited for it as long as it wants to. */
     private int[] drafts(Drafter drafter, int[] text, int known, int most) {
-        int[] drafts = drafter.next(text, known, most, DrafterTest::goesOn, now);
+        int[] drafts = drafter.nextDrafts(text, known, most, DrafterTest::goesOn, now);
         while (drafts == null) {
             now += TimeUnit.MICROSECONDS.toNanos(100);
-            drafts = drafter.next(text, known, most, DrafterTest::goesOn, now);
+            drafts = drafter.nextDrafts(text, known, most, DrafterTest::goesOn, now);
         }
         return drafts;
     }
@@ -50,7 +50,7 @@ class DrafterTest {
             }
             for (int i = 0; i <= right; i++) {
                 boolean inTheRing =
-                        drafter.came(known + i, text[known + i], (int) rowMicros * 3, now);
+                        drafter.onToken(known + i, text[known + i], (int) rowMicros * 3, now);
                 assertThat(inTheRing).isEqualTo(i < right);
             }
             known += right + 1;
@@ -63,9 +63,9 @@ class DrafterTest {
     void whatFollowedTheSameTokensBeforeIsTheDraft() {
         Drafter drafter = new Drafter();
         int[] text = joined(line, other, Arrays.copyOf(line, 20));
-        assertThat(drafter.next(text, text.length, 4, DrafterTest::goesOn, now))
+        assertThat(drafter.nextDrafts(text, text.length, 4, DrafterTest::goesOn, now))
                 .isNotEmpty()
-                .isEqualTo(Arrays.copyOfRange(line, 20, 20 + drafter.drafts()));
+                .isEqualTo(Arrays.copyOfRange(line, 20, 20 + drafter.sentTotal()));
     }
 
     @Test
@@ -78,19 +78,26 @@ class DrafterTest {
     @Test
     void whatEndsAnAnswerIsNoDraft() {
         int[] text = joined(line, other, Arrays.copyOf(line, 20));
-        assertThat(new Drafter().next(text, text.length, MOST, token -> token == line[21], now))
+        assertThat(
+                        new Drafter()
+                                .nextDrafts(
+                                        text, text.length, MOST, token -> token == line[21], now))
                 .containsExactly(line[20]);
-        assertThat(new Drafter().next(text, text.length, MOST, token -> token == line[20], now))
+        assertThat(
+                        new Drafter()
+                                .nextDrafts(
+                                        text, text.length, MOST, token -> token == line[20], now))
                 .isEmpty();
     }
 
     @Test
     void thereIsNoneWithoutRoomOrWhereNobodyWantsAny() {
         int[] text = joined(line, other, Arrays.copyOf(line, 20));
-        assertThat(new Drafter().next(text, text.length, 0, DrafterTest::goesOn, now)).isEmpty();
+        assertThat(new Drafter().nextDrafts(text, text.length, 0, DrafterTest::goesOn, now))
+                .isEmpty();
         assertThat(
                         new Drafter(text, line, true)
-                                .next(text, text.length, MOST, DrafterTest::goesOn, now))
+                                .nextDrafts(text, text.length, MOST, DrafterTest::goesOn, now))
                 .isEmpty();
     }
 
@@ -99,7 +106,7 @@ class DrafterTest {
         Drafter drafter = new Drafter();
         int[] text = new Random(1).ints(2000, 0, 30_000).toArray();
         assertThat(trips(drafter, text, 10, 0, 1000)).isEqualTo(1990);
-        assertThat(drafter.drafts()).isZero();
+        assertThat(drafter.sentTotal()).isZero();
     }
 
     @Test
@@ -109,7 +116,7 @@ class DrafterTest {
         int[] text = random.ints(5000, 0, 6).toArray();
         Drafter drafter = new Drafter();
         trips(drafter, text, 10, 0, 1000);
-        assertThat(drafter.drafts()).isLessThan(5000 / 20);
+        assertThat(drafter.sentTotal()).isLessThan(5000 / 20);
     }
 
     @Test
@@ -133,7 +140,7 @@ class DrafterTest {
         assertThat(drafts).isNotEmpty().isEqualTo(Arrays.copyOf(other, drafts.length));
         assertThat(
                         new Drafter(line, NONE, false)
-                                .next(text, line.length, MOST, DrafterTest::goesOn, now))
+                                .nextDrafts(text, line.length, MOST, DrafterTest::goesOn, now))
                 .isEmpty();
     }
 
@@ -142,9 +149,9 @@ class DrafterTest {
         Drafter drafter = new Drafter();
         int[] text = joined(line, line);
         int known = line.length + 10;
-        assertThat(drafter.next(text, known, MOST, DrafterTest::goesOn, now)).isNotEmpty();
-        drafter.forget();
-        assertThat(drafter.came(known, text[known], 0, 1)).isFalse();
+        assertThat(drafter.nextDrafts(text, known, MOST, DrafterTest::goesOn, now)).isNotEmpty();
+        drafter.discardDrafts();
+        assertThat(drafter.onToken(known, text[known], 0, 1)).isFalse();
     }
 
     /** A draft model that takes its time and is wrong now and then. */
@@ -185,7 +192,7 @@ class DrafterTest {
         }
 
         @Override
-        public DraftTokens behind(int[] tokens, int nowKnown) {
+        public DraftTokens draftsAfter(int[] tokens, int nowKnown) {
             goOn();
             for (int i = known; i < Math.min(nowKnown, made); i++) {
                 if (wrong(i)) {
@@ -201,13 +208,13 @@ class DrafterTest {
         }
 
         @Override
-        public void wants(int guesses, boolean tell) {
+        public void requestDrafts(int guesses, boolean tell) {
             goOn();
             ahead = guesses;
         }
 
         @Override
-        public long nanosEach() {
+        public long nanosPerDraft() {
             return eachNanos;
         }
 
@@ -220,7 +227,7 @@ class DrafterTest {
     /** How long a new text of a thousand tokens takes, in milliseconds; plain, 8 or 105 a token. */
     private long millis(Model model, int[] text, long networkMicros) {
         Drafter drafter = new Drafter();
-        drafter.uses(model);
+        drafter.setDraftSource(model);
         long began = now;
         trips(drafter, text, 10, networkMicros, 1500);
         drafter.close();
@@ -253,8 +260,10 @@ class DrafterTest {
         Model model =
                 new Model(text, 8000, 1000) {
                     @Override
-                    public DraftTokens behind(int[] tokens, int nowKnown) {
-                        return nowKnown < 60 ? super.behind(tokens, nowKnown) : DraftTokens.NONE;
+                    public DraftTokens draftsAfter(int[] tokens, int nowKnown) {
+                        return nowKnown < 60
+                                ? super.draftsAfter(tokens, nowKnown)
+                                : DraftTokens.NONE;
                     }
                 };
         assertThat(millis(model, text, 100_000)).isLessThan(100 * 105 * 2);

@@ -81,8 +81,8 @@ class BatchPolicyTest {
 
     @Test
     void aChunkFitsAFrameAtEveryWidth() {
-        long bytes = (long) policy.mostChunkRows() * Limits.MAX_WIDTH * Float.BYTES;
+        long bytes = (long) policy.maxChunkRows() * Limits.MAX_WIDTH * Float.BYTES;
         assertThat(bytes).isLessThanOrEqualTo(Limits.MAX_FRAME_BYTES);
-        assertThat(policy.mostChunkRows()).isLessThanOrEqualTo(Limits.MAX_FRAME_POSITIONS);
+        assertThat(policy.maxChunkRows()).isLessThanOrEqualTo(Limits.MAX_FRAME_POSITIONS);
     }
 }

@@ -21,9 +21,9 @@ class BatchWidthTunerTest {
         long wide = 0;
         long all = 0;
         for (int i = 0; i < BATCHES; i++) {
-            int rows = width.of(NARROW, WIDE);
+            int rows = width.choose(NARROW, WIDE);
             now += nanos.applyAsLong(rows);
-            width.fed(rows, SESSIONS, now);
+            width.onBatch(rows, SESSIONS, now);
             all += rows;
             wide += rows == WIDE ? rows : 0;
         }
@@ -47,14 +47,14 @@ class BatchWidthTunerTest {
     @Test
     void aClockThatStandsStillDoesNoHarm() {
         wideShare(_ -> 0);
-        assertThat(width.of(NARROW, WIDE)).isIn(NARROW, WIDE);
+        assertThat(width.choose(NARROW, WIDE)).isIn(NARROW, WIDE);
     }
 
     @Test
     void withoutAChoiceNothingIsTried() {
         for (int i = 0; i < BATCHES; i++) {
-            assertThat(width.of(2, 2)).isEqualTo(2);
-            width.fed(2, 4, ++now);
+            assertThat(width.choose(2, 2)).isEqualTo(2);
+            width.onBatch(2, 4, ++now);
         }
     }
 }

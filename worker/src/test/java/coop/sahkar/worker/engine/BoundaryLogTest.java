@@ -62,7 +62,7 @@ class BoundaryLogTest {
     @Test
     void decodeFramesAreJoinedIntoChunks() {
         append(0, 5, 6, 7, 8, 9, 10);
-        List<Frame> again = log.from(3, 7, 4, ALL);
+        List<Frame> again = log.replayFrom(3, 7, 4, ALL);
         assertThat(spans(again)).containsExactly("3-7", "7-10");
         assertThat(again).extracting(Frame::wantToken).containsExactly(false, true);
         assertThat(again).extracting(Frame::epoch).containsOnly(7);
@@ -73,16 +73,18 @@ class BoundaryLogTest {
     void theLastFrameWantsATokenOnlyIfItDidBefore() {
         append(0, 4);
         log.append(frame(4, 8, false));
-        assertThat(log.from(0, 1, 4, ALL))
+        assertThat(log.replayFrom(0, 1, 4, ALL))
                 .extracting(Frame::wantToken)
                 .containsExactly(false, false);
-        assertThat(log.from(0, 1, 16, ALL)).extracting(Frame::wantToken).containsExactly(false);
+        assertThat(log.replayFrom(0, 1, 16, ALL))
+                .extracting(Frame::wantToken)
+                .containsExactly(false);
     }
 
     @Test
     void nothingIsSentAgainFromTheEnd() {
         append(0, 4);
-        assertThat(log.from(4, 1, 16, ALL)).isEmpty();
+        assertThat(log.replayFrom(4, 1, 16, ALL)).isEmpty();
     }
 
     @Test
@@ -90,7 +92,7 @@ class BoundaryLogTest {
         append(0, 6, 12);
         log.append(frame(8, 10, true));
         assertThat(log.end()).isEqualTo(10);
-        List<Frame> again = log.from(0, 1, 100, ALL);
+        List<Frame> again = log.replayFrom(0, 1, 100, ALL);
         assertThat(spans(again)).containsExactly("0-10");
         assertTrue(again);
         assertThat(log.bytes()).isEqualTo(10L * ROW_BYTES);
@@ -127,17 +129,17 @@ class BoundaryLogTest {
         BoundaryLog small = log(5 * ROW_BYTES);
         small.append(frame(0, 4, true));
         small.append(frame(4, 8, true));
-        assertThat(small.from(3, 1, 16, ALL)).isEmpty();
-        assertThat(spans(small.from(4, 1, 16, ALL))).containsExactly("4-8");
+        assertThat(small.replayFrom(3, 1, 16, ALL)).isEmpty();
+        assertThat(spans(small.replayFrom(4, 1, 16, ALL))).containsExactly("4-8");
     }
 
     @Test
     void manyPositionsAreSentInPortionsAndOnlyTheLastWantsAToken() {
         append(0, 5, 6, 7, 8, 9, 10);
-        List<Frame> again = log.from(0, 1, 2, 6 * ROW_BYTES);
+        List<Frame> again = log.replayFrom(0, 1, 2, 6 * ROW_BYTES);
         assertThat(spans(again)).containsExactly("0-2", "2-4", "4-6");
         assertThat(again).extracting(Frame::wantToken).containsOnly(false);
-        List<Frame> rest = log.from(6, 1, 3, 6 * ROW_BYTES);
+        List<Frame> rest = log.replayFrom(6, 1, 3, 6 * ROW_BYTES);
         assertThat(spans(rest)).containsExactly("6-9", "9-10");
         assertThat(rest).extracting(Frame::wantToken).containsExactly(false, true);
     }
@@ -147,7 +149,7 @@ class BoundaryLogTest {
         append(0, 2);
         ByteBuffer halves = ByteBuffer.allocate(2 * ROW_BYTES / 2).order(ByteOrder.LITTLE_ENDIAN);
         log.append(new Frame(SESSION, 1, 2, new int[] {2, 3}, true, HiddenCodec.F16, halves));
-        List<Frame> again = log.from(0, 1, 16, ALL);
+        List<Frame> again = log.replayFrom(0, 1, 16, ALL);
         assertThat(spans(again)).containsExactly("0-2", "2-4");
         assertThat(again)
                 .extracting(Frame::codec)
@@ -179,7 +181,7 @@ class BoundaryLogTest {
         running.append(frame(3, 6, true));
         resting.append(frame(0, 2, true));
         resting.append(frame(2, 4, true));
-        resting.rest(true);
+        resting.setIdle(true);
         running.append(frame(6, 10, true));
         assertThat(running.start()).isZero();
         assertThat(resting.start()).isEqualTo(resting.end());

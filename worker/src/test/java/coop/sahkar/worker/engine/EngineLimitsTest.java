@@ -10,15 +10,15 @@ class EngineLimitsTest {
     void aSlowStageWaitsLongerForWhatItsSessionsSend() {
         EngineLimits limits = EngineLimits.DEFAULT;
         long usual = TimeUnit.MILLISECONDS.toNanos(limits.idleMillis());
-        assertThat(limits.idleNanos(0)).isEqualTo(usual);
-        assertThat(limits.idleNanos(TimeUnit.SECONDS.toNanos(1))).isEqualTo(usual);
-        assertThat(limits.idleNanos(TimeUnit.SECONDS.toNanos(10)))
+        assertThat(limits.idleTimeoutNanos(0)).isEqualTo(usual);
+        assertThat(limits.idleTimeoutNanos(TimeUnit.SECONDS.toNanos(1))).isEqualTo(usual);
+        assertThat(limits.idleTimeoutNanos(TimeUnit.SECONDS.toNanos(10)))
                 .isEqualTo(TimeUnit.SECONDS.toNanos(320));
     }
 
     @Test
     void theTimeoutFactorStretchesTheIdleTimeout() {
-        assertThat(EngineLimits.DEFAULT.withTimeoutFactor(1_000).idleNanos(0))
+        assertThat(EngineLimits.DEFAULT.withTimeoutFactor(1_000).idleTimeoutNanos(0))
                 .isEqualTo(TimeUnit.SECONDS.toNanos(60_000));
     }
 }

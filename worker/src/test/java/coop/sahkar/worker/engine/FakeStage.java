@@ -33,7 +33,7 @@ final class FakeStage extends ArithmeticStage {
 
     /** The tokens that the whole model makes of a prompt. */
     static int[] answer(int[] prompt, long seed, int count) {
-        return answer(BLOCKS, prompt, seed, count);
+        return expectedTokens(BLOCKS, prompt, seed, count);
     }
 
     /** Makes the next batch fail. */
@@ -57,28 +57,28 @@ final class FakeStage extends ArithmeticStage {
 
     /** A slow one would have to tell how long it computed. */
     @Override
-    public boolean anticipates() {
+    public boolean supportsEarlyStart() {
         return beforeCompute == null && !recurrent();
     }
 
     @Override
-    public boolean anticipate(int sequence, Predicate<BatchInput> source, LongConsumer made)
+    public boolean computeEarly(int sequence, Predicate<BatchInput> source, LongConsumer made)
             throws StageException {
         expected.clear();
-        expected.add(0, cells(sequence), sequence, shape().tail());
+        expected.add(0, cells(sequence), sequence, shape().isTail());
         underWay = true;
         try {
             if (!source.test(expected)) {
                 return false;
             }
             compute(expected);
-            if (!shape().tail()) {
+            if (!shape().isTail()) {
                 made.accept(0);
             }
         } finally {
             underWay = false;
         }
-        if (shape().tail()) {
+        if (shape().isTail()) {
             made.accept(0);
         }
         return true;
@@ -97,9 +97,9 @@ final class FakeStage extends ArithmeticStage {
     }
 
     @Override
-    public @Nullable OffloadedKv park(int sequence, long mostBytes) {
+    public @Nullable OffloadedKv offload(int sequence, long mostBytes) {
         requireRest();
-        return super.park(sequence, mostBytes);
+        return super.offload(sequence, mostBytes);
     }
 
     private void requireRest() {
@@ -114,9 +114,9 @@ final class FakeStage extends ArithmeticStage {
     }
 
     @Override
-    public boolean unpark(OffloadedKv kept, int sequence) {
+    public boolean restore(OffloadedKv kept, int sequence) {
         requireRest();
-        return !losesWhatWasParked && super.unpark(kept, sequence);
+        return !losesWhatWasParked && super.restore(kept, sequence);
     }
 
     @Override

@@ -13,12 +13,12 @@ class ForcedTokensTest {
         Sampling.Forced forced =
                 SamplingAdapter.fromWire(
                                 SamplingMessage.newBuilder().addForced(7).addForced(8).build())
-                        .from(10)
+                        .startingAt(10)
                         .forced();
-        assertThat(forced.at(9)).isEmpty();
-        assertThat(forced.at(10)).hasValue(7);
-        assertThat(forced.at(11)).hasValue(8);
-        assertThat(forced.at(12)).isEmpty();
+        assertThat(forced.tokenAt(9)).isEmpty();
+        assertThat(forced.tokenAt(10)).hasValue(7);
+        assertThat(forced.tokenAt(11)).hasValue(8);
+        assertThat(forced.tokenAt(12)).isEmpty();
     }
 
     @Test

@@ -14,7 +14,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 class FrameRulesTest {
-    private static final int NONE = FrameRules.NOTHING_ASKED;
+    private static final int NONE = FrameRules.NO_REQUEST;
 
     /** A stage on route 3 that holds {@code end} positions and has asked for {@code asked}. */
     static Stream<Arguments> frames() {
@@ -52,6 +52,6 @@ class FrameRulesTest {
     })
     void asksOncePerGapUnlessTimePassesOrMoreIsNeeded(
             int position, int asked, long waited, boolean asks) {
-        assertThat(FrameRules.asks(position, asked, waited, 100)).isEqualTo(asks);
+        assertThat(FrameRules.shouldRequest(position, asked, waited, 100)).isEqualTo(asks);
     }
 }

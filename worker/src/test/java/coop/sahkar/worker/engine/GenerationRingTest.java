@@ -59,9 +59,9 @@ class GenerationRingTest {
         ring.start(Routes.start(Routes.ticket(1, 1, route, 100), 7, PROMPT, 40, sink));
         ring.settle();
         StageStats head = ring.worker("w0").stats();
-        assertThat(head.loneOutsideMicros()).as("three messages, three turns").isEqualTo(600);
-        assertThat(head.loneTokenMicros()).isEqualTo(12_600);
-        assertThat(ring.worker("w1").stats().loneOutsideMicros()).isZero();
+        assertThat(head.soloOverheadMicros()).as("three messages, three turns").isEqualTo(600);
+        assertThat(head.soloRoundTripMicros()).isEqualTo(12_600);
+        assertThat(ring.worker("w1").stats().soloOverheadMicros()).isZero();
     }
 
     @Test
@@ -132,7 +132,7 @@ class GenerationRingTest {
     static void assertAllFree(RingSimulation ring) {
         for (RingSimulation.Worker worker : ring.workers.values()) {
             assertThat(worker.stage.usedCells()).as(worker.place.workerId()).isZero();
-            assertThat(worker.stage.parked()).as(worker.place.workerId()).isZero();
+            assertThat(worker.stage.offloadedCount()).as(worker.place.workerId()).isZero();
             assertThat(worker.stage.openSamplers()).as(worker.place.workerId()).isZero();
             assertThat(worker.stats().kvReserved()).as(worker.place.workerId()).isZero();
             assertThat(worker.stats().sessions()).as(worker.place.workerId()).isZero();

@@ -38,7 +38,7 @@ final class GuessedAnswer implements DraftSource {
     }
 
     @Override
-    public DraftTokens behind(int[] tokens, int nowKnown) {
+    public DraftTokens draftsAfter(int[] tokens, int nowKnown) {
         known = nowKnown;
         made = Math.max(made, known);
         int[] guesses = new int[Math.min(text.length, made) - Math.min(text.length, known)];
@@ -52,7 +52,7 @@ final class GuessedAnswer implements DraftSource {
     }
 
     @Override
-    public void wants(int ahead, boolean tell) {
+    public void requestDrafts(int ahead, boolean tell) {
         long now = nanoClock.getAsLong();
         int more = (int) Math.min(ahead, 1 + (now - askedNanos) / EACH_NANOS);
         askedNanos = now;
@@ -67,7 +67,7 @@ final class GuessedAnswer implements DraftSource {
     }
 
     @Override
-    public long nanosEach() {
+    public long nanosPerDraft() {
         return EACH_NANOS;
     }
 

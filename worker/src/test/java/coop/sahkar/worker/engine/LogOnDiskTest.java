@@ -17,7 +17,7 @@ class LogOnDiskTest {
     private static final long ALL = Long.MAX_VALUE;
 
     private final FakeDisk disk = new FakeDisk(4, PAGE_ROWS * ROW_BYTES);
-    private final LogStorage room = LogStorage.over(5 * ROW_BYTES, disk.disk);
+    private final LogStorage room = LogStorage.withDisk(5 * ROW_BYTES, disk.disk);
     private final LogBudget budget = new LogBudget(room);
     private final BoundaryLog log = new BoundaryLog(budget);
 
@@ -30,7 +30,7 @@ class LogOnDiskTest {
     private void assertKept(int start, int end) {
         assertThat(log.start()).isEqualTo(start);
         assertThat(log.end()).isEqualTo(end);
-        List<Frame> again = log.from(start, 7, 4, ALL);
+        List<Frame> again = log.replayFrom(start, 7, 4, ALL);
         assertTrue(again);
         assertThat(again.getFirst().firstPosition()).isEqualTo(start);
         assertThat(again.getLast().endPosition()).isEqualTo(end);
@@ -45,7 +45,7 @@ class LogOnDiskTest {
         assertThat(log.bytes()).isLessThanOrEqualTo(5L * ROW_BYTES);
         assertKept(0, 12);
         assertThat(disk.reads).isEqualTo(3);
-        assertThat(spans(log.from(5, 1, 4, ALL))).containsExactly("5-9", "9-12");
+        assertThat(spans(log.replayFrom(5, 1, 4, ALL))).containsExactly("5-9", "9-12");
     }
 
     @Test
@@ -96,11 +96,13 @@ class LogOnDiskTest {
         disk.settle();
         FakeDisk.FakeFile file = disk.files.getFirst();
         file.bytes[4 * ROW_BYTES] ^= 1;
-        assertThat(spans(log.from(0, 1, 16, ALL))).as("up to the damage").containsExactly("0-3");
-        assertThat(log.from(0, 1, 16, ALL)).isEmpty();
+        assertThat(spans(log.replayFrom(0, 1, 16, ALL)))
+                .as("up to the damage")
+                .containsExactly("0-3");
+        assertThat(log.replayFrom(0, 1, 16, ALL)).isEmpty();
         assertKept(6, 14);
         file.bytes = Arrays.copyOf(file.bytes, file.bytes.length - 1);
-        assertThat(log.from(6, 1, 16, ALL)).isEmpty();
+        assertThat(log.replayFrom(6, 1, 16, ALL)).isEmpty();
         assertKept(log.start(), 14);
         assertThat(log.start()).isGreaterThan(6);
     }
@@ -131,11 +133,11 @@ class LogOnDiskTest {
     @Test
     void aDiskThatIsSlowTakesOnlySoManyPages() {
         FakeDisk slow = new FakeDisk(1000, ROW_BYTES);
-        BoundaryLog many = new BoundaryLog(new LogBudget(LogStorage.over(0, slow.disk)));
-        append(many, 0, LogDisk.MOST_WAITING);
+        BoundaryLog many = new BoundaryLog(new LogBudget(LogStorage.withDisk(0, slow.disk)));
+        append(many, 0, LogDisk.MAX_PENDING_WRITES);
         assertThat(many.start()).isZero();
-        append(many, LogDisk.MOST_WAITING, LogDisk.MOST_WAITING + 1);
-        assertThat(slow.tasks).hasSize(LogDisk.MOST_WAITING);
+        append(many, LogDisk.MAX_PENDING_WRITES, LogDisk.MAX_PENDING_WRITES + 1);
+        assertThat(slow.tasks).hasSize(LogDisk.MAX_PENDING_WRITES);
         assertThat(many.start()).as("all of it is given up").isEqualTo(many.end());
         slow.settle();
         append(many, many.end(), many.end() + 3);
@@ -167,7 +169,7 @@ class LogOnDiskTest {
     void aRowWiderThanAPageIsNotKept() {
         FakeDisk narrow = new FakeDisk(10, ROW_BYTES - 1);
         BoundaryLog wide =
-                new BoundaryLog(new LogBudget(LogStorage.over(2 * ROW_BYTES, narrow.disk)));
+                new BoundaryLog(new LogBudget(LogStorage.withDisk(2 * ROW_BYTES, narrow.disk)));
         append(wide, 0, 9);
         assertThat(wide.start()).isEqualTo(7);
     }
@@ -178,7 +180,7 @@ class LogOnDiskTest {
         for (int seed = 0; seed < 300; seed++) {
             Random random = new Random(seed);
             FakeDisk some = new FakeDisk(random.nextInt(8), ROW_BYTES * (1 + random.nextInt(5)));
-            LogStorage tiny = LogStorage.over((long) random.nextInt(10) * ROW_BYTES, some.disk);
+            LogStorage tiny = LogStorage.withDisk((long) random.nextInt(10) * ROW_BYTES, some.disk);
             BoundaryLog played = new BoundaryLog(new LogBudget(tiny));
             for (int i = 0; i < 200; i++) {
                 play(random, some, played);
@@ -203,7 +205,7 @@ class LogOnDiskTest {
             case 4 -> {
                 int from = random.nextInt(log.end() + 1);
                 int start = log.start();
-                List<Frame> again = log.from(from, 1, 1 + random.nextInt(6), ALL);
+                List<Frame> again = log.replayFrom(from, 1, 1 + random.nextInt(6), ALL);
                 assertTrue(again);
                 if (from >= start && from < log.end() && !disk.full) {
                     assertThat(again.getFirst().firstPosition()).isEqualTo(from);

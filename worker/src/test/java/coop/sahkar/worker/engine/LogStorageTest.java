@@ -32,7 +32,7 @@ class LogStorageTest {
         try (LogStorage room = LogStorage.open(folder.resolve("rows"), 0, 1 << 20)) {
             BoundaryLog log = new BoundaryLog(new LogBudget(room));
             log.append(frame(0, ROWS, true));
-            List<Frame> again = log.from(7, 1, 60_000, Long.MAX_VALUE);
+            List<Frame> again = log.replayFrom(7, 1, 60_000, Long.MAX_VALUE);
             assertThat(spans(again)).containsExactly("7-60007", "60007-100000");
             assertTrue(again);
             assertThat(room.usedBytes()).isZero();
@@ -65,7 +65,7 @@ class LogStorageTest {
         PrivateFile.prepare(folder);
         assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(folder)))
                 .isEqualTo("rwx------");
-        PrivateFile file = PrivateFile.make(folder);
+        PrivateFile file = PrivateFile.create(folder);
         file.write(ByteBuffer.wrap(new byte[10]), 3);
         assertThat(folder).as("it has no name").isEmptyDirectory();
         assertThat(modesOfOpenFiles()).containsExactly("rw-------");

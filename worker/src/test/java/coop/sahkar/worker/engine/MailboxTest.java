@@ -35,26 +35,26 @@ class MailboxTest {
 
     @Test
     void rowsBeyondTheBoundAreRefusedUntilTheyAreComputed() throws InterruptedException {
-        assertThat(mailbox.offer(rows(7))).isEqualTo(OfferResult.TAKEN);
+        assertThat(mailbox.offer(rows(7))).isEqualTo(OfferResult.ACCEPTED);
         assertThat(mailbox.offer(rows(4))).isEqualTo(OfferResult.FULL);
-        assertThat(mailbox.offer(rows(3))).isEqualTo(OfferResult.TAKEN);
+        assertThat(mailbox.offer(rows(3))).isEqualTo(OfferResult.ACCEPTED);
         assertThat(mailbox.take(0, 0)).hasSize(2);
         assertThat(mailbox.queuedRows()).isEqualTo(10);
         assertThat(mailbox.offer(rows(1))).isEqualTo(OfferResult.FULL);
         assertThat(mailbox.take(6, 0)).isEmpty();
-        assertThat(mailbox.offer(rows(4))).isEqualTo(OfferResult.TAKEN);
+        assertThat(mailbox.offer(rows(4))).isEqualTo(OfferResult.ACCEPTED);
     }
 
     @Test
     void aMessageLargerThanTheBoundGoesIntoAnEmptyMailbox() {
-        assertThat(mailbox.offer(rows(11))).isEqualTo(OfferResult.TAKEN);
+        assertThat(mailbox.offer(rows(11))).isEqualTo(OfferResult.ACCEPTED);
         assertThat(mailbox.offer(rows(1))).isEqualTo(OfferResult.FULL);
     }
 
     @Test
     void messagesBeyondTheBoundAreRefusedButNotWhatFreesSomething() throws InterruptedException {
         for (int i = 0; i < 3; i++) {
-            assertThat(mailbox.offer(close())).isEqualTo(OfferResult.TAKEN);
+            assertThat(mailbox.offer(close())).isEqualTo(OfferResult.ACCEPTED);
         }
         assertThat(mailbox.offer(close())).isEqualTo(OfferResult.FULL);
         mailbox.put(new EngineEvent.Cancel(SESSION, 1));

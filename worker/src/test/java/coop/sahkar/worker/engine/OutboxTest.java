@@ -41,7 +41,7 @@ class OutboxTest {
 
     @Test
     void aFrameIsKeptInTheBitsThatTheNextStageSees() {
-        Frame kept = outbox(HiddenCodec.F16).travelling(NEXT, frame());
+        Frame kept = outbox(HiddenCodec.F16).encode(NEXT, frame());
         assertThat(kept.codec()).isEqualTo(HiddenCodec.F16);
         ByteBuffer bytes = kept.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
         assertThat(bytes.getShort()).isEqualTo(Float.floatToFloat16(THIRD));
@@ -55,12 +55,12 @@ class OutboxTest {
     @Test
     void onAnExactLinkItStaysAsItIs() {
         Frame exact = frame();
-        assertThat(outbox(HiddenCodec.F32).travelling(NEXT, exact)).isSameAs(exact);
+        assertThat(outbox(HiddenCodec.F32).encode(NEXT, exact)).isSameAs(exact);
     }
 
     @Test
     void aFrameOutsideF16IsLoggedAndSentAsF32() {
         Frame large = frame(98_407);
-        assertThat(outbox(HiddenCodec.F16).travelling(NEXT, large)).isSameAs(large);
+        assertThat(outbox(HiddenCodec.F16).encode(NEXT, large)).isSameAs(large);
     }
 }

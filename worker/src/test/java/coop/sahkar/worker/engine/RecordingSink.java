@@ -23,13 +23,13 @@ public class RecordingSink implements GenerationSink {
     private int nextPosition = -1;
 
     @Override
-    public void prefilled(int positions) {
+    public void onPrefill(int positions) {
         stillRuns();
         prefilled.add(positions);
     }
 
     @Override
-    public void delta(int position, int[] committed, String shown) {
+    public void onDelta(int position, int[] committed, String shown) {
         stillRuns();
         if (nextPosition >= 0 && position != nextPosition) {
             throw new AssertionError("position " + position + " after " + nextPosition);
@@ -42,31 +42,31 @@ public class RecordingSink implements GenerationSink {
     }
 
     @Override
-    public void rerouted(SealedTicket route, long repairMicros) {
+    public void onRerouted(SealedTicket route, long repairMicros) {
         stillRuns();
         routes.add(route.ticket());
     }
 
     @Override
-    public void leaving() {
+    public void onHeadLeaving() {
         stillRuns();
         leaving = true;
     }
 
     @Override
-    public void finished(GenerationEnd how) {
+    public void onFinished(GenerationEnd how) {
         stillRuns();
         end = how;
     }
 
     @Override
-    public void noSpare(Problem why, String workerId) {
+    public void onNoSpareRoute(Problem why, String workerId) {
         noSpare = true;
-        failed(why, workerId);
+        onFailed(why, workerId);
     }
 
     @Override
-    public void failed(Problem why, String workerId) {
+    public void onFailed(Problem why, String workerId) {
         stillRuns();
         culprit = workerId;
         problem = why;

@@ -59,7 +59,7 @@ class RepairFuzzTest {
             } catch (AssertionError | RuntimeException e) {
                 throw new AssertionError("seed " + seed, e);
             }
-            moved += ring.workers.values().stream().mapToLong(w -> w.stats().moved()).sum();
+            moved += ring.workers.values().stream().mapToLong(w -> w.stats().kvTransfers()).sum();
             awaited += ring.awaitedGuesses;
             readBack += ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum();
         }

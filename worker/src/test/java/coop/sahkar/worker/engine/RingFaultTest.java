@@ -53,7 +53,7 @@ class RingFaultTest {
         ring.worker("w" + index).core.accept(new Open(TICKET, index, Routes.sampling(SEED)), 1);
         ring.settle();
         assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
-        assertThat(ring.worker("w" + index).stats().asked()).isEqualTo(1);
+        assertThat(ring.worker("w" + index).stats().resendRequests()).isEqualTo(1);
         boolean fromLog = ring.worker("w" + (index - 1)).stats().resentFrames() > 0;
         assertThat(fromLog).isEqualTo(logBytes > 160);
         GenerationRingTest.assertAllFree(ring);
@@ -69,8 +69,8 @@ class RingFaultTest {
         }
         ring.settle();
         assertThat(asks(ring)).isEqualTo(1);
-        assertThat(tail.stats().waitedFrames()).isEqualTo(14);
-        ring.pass(EngineLimits.DEFAULT.askAgainMillis() + 500);
+        assertThat(tail.stats().gapDroppedFrames()).isEqualTo(14);
+        ring.pass(EngineLimits.DEFAULT.resendRetryMillis() + 500);
         assertThat(asks(ring)).isEqualTo(2);
     }
 
@@ -276,7 +276,7 @@ class RingFaultTest {
     @Test
     void aTokenThatCannotBeChosenFailsItsSessionOnly() {
         RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
-        ring.start(Routes.start(TICKET, FakeStage.SEED_WITHOUT_CHOICE, PROMPT, MOST, sink));
+        ring.start(Routes.start(TICKET, FakeStage.FAILING_SEED, PROMPT, MOST, sink));
         RecordingSink other = new RecordingSink();
         ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, other));
         ring.settle();

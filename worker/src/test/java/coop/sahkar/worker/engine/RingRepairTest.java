@@ -67,7 +67,7 @@ class RingRepairTest {
 
     private Map<String, Integer> computed() {
         Map<String, Integer> rows = new LinkedHashMap<>();
-        ring.workers.forEach((id, worker) -> rows.put(id, worker.stage.computed()));
+        ring.workers.forEach((id, worker) -> rows.put(id, worker.stage.computedRows()));
         return rows;
     }
 
@@ -86,9 +86,9 @@ class RingRepairTest {
         int computed = 0;
         long moved = 0;
         for (RingSimulation.Worker worker : ring.workers.values()) {
-            computed += worker.stage.computed();
-            moved += worker.stats().rowsMoved();
-            assertThat(worker.stats().notMoved()).isZero();
+            computed += worker.stage.computedRows();
+            moved += worker.stats().rowsTransferred();
+            assertThat(worker.stats().kvTransferFailures()).isZero();
         }
         assertThat(computed)
                 .isBetween(3 * rows, 3 * rows + 3 * FED_AGAIN + (tokensBefore == 0 ? 16 : 2));
@@ -130,8 +130,9 @@ class RingRepairTest {
 
         assertWhole();
         assertThat(sink.routes).hasSize(1);
-        assertThat(ring.worker(heir).stats().moved()).isEqualTo(1);
-        assertThat(ring.workers.values()).allMatch(worker -> worker.stats().notMoved() == 0);
+        assertThat(ring.worker(heir).stats().kvTransfers()).isEqualTo(1);
+        assertThat(ring.workers.values())
+                .allMatch(worker -> worker.stats().kvTransferFailures() == 0);
         int rows = PROMPT.length + sink.tokens.size() - 1;
         assertThat(computed().values().stream().mapToInt(Integer::intValue).sum())
                 .isBetween(3 * rows, 3 * rows + 3 * FED_AGAIN + 2);
@@ -146,7 +147,7 @@ class RingRepairTest {
         ring.worker("w1").core.leave();
         ring.settle();
         assertThat(sink.routes).hasSize(1);
-        ring.tick(KvTransferSender.KEPT_MILLIS);
+        ring.tick(KvTransferSender.RETENTION_MILLIS);
         assertThat(ring.worker("w1").core.sessions()).isEmpty();
     }
 
@@ -201,12 +202,12 @@ class RingRepairTest {
         assertWhole();
         assertThat(sink.routes).hasSize(1);
         RouteStage heir = sink.routes.getLast().stages().get(leaver.charAt(1) - '0');
-        assertThat(ring.worker(heir.workerId()).stats().rowsMoved()).isZero();
-        assertThat(ring.worker(heir.workerId()).stats().notMoved()).isEqualTo(1);
+        assertThat(ring.worker(heir.workerId()).stats().rowsTransferred()).isZero();
+        assertThat(ring.worker(heir.workerId()).stats().kvTransferFailures()).isEqualTo(1);
         if (trouble.equals("DEAD")) {
             ring.workers.remove(leaver);
         }
-        ring.pass(KvTransferSender.KEPT_MILLIS);
+        ring.pass(KvTransferSender.RETENTION_MILLIS);
         GenerationRingTest.assertAllFree(ring);
     }
 
@@ -226,14 +227,14 @@ class RingRepairTest {
                                         part.bytes(),
                                         part.offset(),
                                         part.tokens(),
-                                        part.part())
+                                        part.data())
                                 : message;
         ring.worker("w1").core.leave();
         ring.settle();
         assertWhole();
         assertThat(sink.routes).hasSize(1);
         String heir = sink.routes.getLast().stages().get(1).workerId();
-        assertThat(ring.worker(heir).stats().notMoved()).isEqualTo(1);
+        assertThat(ring.worker(heir).stats().kvTransferFailures()).isEqualTo(1);
         GenerationRingTest.assertAllFree(ring);
     }
 
@@ -246,7 +247,7 @@ class RingRepairTest {
                     if (sink.tokens.size() < 20) {
                         answer.accept(new RerouteResult.Unavailable(why));
                     } else {
-                        routing.ask(newest, lost, why, answer);
+                        routing.requestRoute(newest, lost, why, answer);
                     }
                 };
         ring.worker("w1").core.leave();
@@ -295,11 +296,11 @@ class RingRepairTest {
         int rows = PROMPT.length + Routes.expected(PROMPT, SEED, MOST).size() - 1;
         int again = 0;
         for (RouteStage stage : sink.routes.getLast().stages()) {
-            int all = ring.worker(stage.workerId()).stage.computed();
+            int all = ring.worker(stage.workerId()).stage.computedRows();
             boolean survivor = ROUTE.contains(stage);
             assertThat(all).as(stage.workerId()).isBetween(rows, rows + FED_AGAIN + 8);
             again += survivor ? all - rows : 0;
-            long counted = ring.worker(stage.workerId()).stats().rowsAgain();
+            long counted = ring.worker(stage.workerId()).stats().rowsRecomputed();
             assertThat(counted)
                     .as("rows counted as computed again by %s", stage.workerId())
                     .isBetween((long) (survivor ? all - rows : tokensBefore), (long) all);
@@ -326,9 +327,9 @@ class RingRepairTest {
         List<Integer> expected = Routes.expected(PROMPT, SEED, MOST);
         assertThat(next.tokens).isEqualTo(expected.subList(20, expected.size()));
         int left = expected.size() - 20;
-        assertThat(ring.worker("w1").stage.computed() - before.getOrDefault("w1", 0))
+        assertThat(ring.worker("w1").stage.computedRows() - before.getOrDefault("w1", 0))
                 .isEqualTo(left);
-        assertThat(ring.worker("w2").stage.computed() - before.getOrDefault("w2", 0))
+        assertThat(ring.worker("w2").stage.computedRows() - before.getOrDefault("w2", 0))
                 .isEqualTo(left);
         assertThat(ring.worker("w1").stats().reopened()).isEqualTo(1);
         assertAllFreeBut("w0");

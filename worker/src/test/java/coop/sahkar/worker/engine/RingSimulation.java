@@ -97,7 +97,7 @@ final class RingSimulation {
         private LogStorage room() {
             return diskPages == 0
                     ? LogStorage.inMemory(logBytes)
-                    : LogStorage.over(logBytes, disk.disk);
+                    : LogStorage.withDisk(logBytes, disk.disk);
         }
 
         /** Comes back with an empty KV and no session. */
@@ -111,38 +111,41 @@ final class RingSimulation {
         }
 
         void compute() {
-            int before = stage.computed();
-            core.work().compute();
-            largestBatch = Math.max(largestBatch, stage.computed() - before);
+            int before = stage.computedRows();
+            core.executor().compute();
+            largestBatch = Math.max(largestBatch, stage.computedRows() - before);
         }
 
         /** Takes a message in as an engine does that slept, or as one that waited for it awake. */
         void take(StageMessage message) {
-            if (core.ready() || !core.work().takeLone() || random.nextInt(4) == 0) {
+            if (core.hasWork() || !core.executor().pollSoloDecode() || random.nextInt(4) == 0) {
                 core.accept(message, nowNanos);
                 return;
             }
             boolean came = random.nextInt(8) > 0;
             if (!came) {
-                assertThat(foresight.begin(() -> false)).isFalse();
+                assertThat(foresight.tryDecode(() -> false)).isFalse();
             }
             mailbox.put(new EngineEvent.FromPeer(message, nowNanos));
-            if (came && foresight.begin(() -> true)) {
+            if (came && foresight.tryDecode(() -> true)) {
                 foreseen++;
             }
-            while (!mailbox.empty()) {
-                mailbox.takeFirst().handTo(core);
+            while (!mailbox.isEmpty()) {
+                mailbox.takeFirst().dispatch(core);
             }
         }
 
         StageStats stats() {
-            return meter.read(kvCells, core.waitingRows(), nowNanos);
+            return meter.snapshot(kvCells, core.waitingRows(), nowNanos);
         }
 
         private void question(
                 SessionId session, SealedTicket newest, Set<String> lost, Problem why) {
-            routing.ask(
-                    newest, lost, why, answer -> answers.add(() -> core.rerouted(session, answer)));
+            routing.requestRoute(
+                    newest,
+                    lost,
+                    why,
+                    answer -> answers.add(() -> core.onRerouted(session, answer)));
         }
 
         private StageCore core() {
@@ -155,7 +158,7 @@ final class RingSimulation {
                         }
 
                         @Override
-                        public boolean backedUp(RouteStage to) {
+                        public boolean isCongested(RouteStage to) {
                             String link = place.workerId() + ">" + to.workerId();
                             return links.containsKey(link) && random.nextInt(4) == 0;
                         }
@@ -224,9 +227,9 @@ final class RingSimulation {
             Runnable more =
                     () -> {
                         awaitedGuesses++;
-                        answers.add(() -> head.drafted(start.ticket().ticket().session()));
+                        answers.add(() -> head.onDraftReady(start.ticket().ticket().session()));
                     };
-            start.drafter().uses(new GuessedAnswer(start, random, () -> nowNanos, more));
+            start.drafter().setDraftSource(new GuessedAnswer(start, random, () -> nowNanos, more));
         }
         head.start(start);
     }
@@ -237,7 +240,7 @@ final class RingSimulation {
         links.entrySet().removeIf(link -> touches(link.getKey(), id));
         workers.values().stream()
                 .filter(worker -> !worker.place.workerId().equals(id))
-                .forEach(worker -> worker.core.peerLost(id, "killed by the test"));
+                .forEach(worker -> worker.core.onPeerLost(id, "killed by the test"));
     }
 
     /** Whether a worker is neither killed nor stopped. */
@@ -279,7 +282,7 @@ final class RingSimulation {
             }
         });
         for (Worker worker : workers.values()) {
-            if (runs(worker.place.workerId()) && worker.core.ready()) {
+            if (runs(worker.place.workerId()) && worker.core.hasWork()) {
                 choices.add(worker::compute);
             }
             if (runs(worker.place.workerId()) && !worker.disk.tasks.isEmpty()) {
@@ -328,7 +331,7 @@ final class RingSimulation {
             return;
         }
         if (broken.contains(to)) {
-            answers.add(() -> worker(from).core.peerLost(to, "it was lost a moment ago"));
+            answers.add(() -> worker(from).core.onPeerLost(to, "it was lost a moment ago"));
         } else if (!cut.contains(from + ">" + to)) {
             sent.add(message);
             links.computeIfAbsent(from + ">" + to, _ -> new ArrayDeque<>())

@@ -44,7 +44,7 @@ final class SpareRouting implements RouteProvider {
     }
 
     @Override
-    public void ask(
+    public void requestRoute(
             SealedTicket newest, Set<String> lost, Problem why, Consumer<RerouteResult> answer) {
         asked++;
         int epoch = newest.ticket().epoch() + 1;

@@ -248,7 +248,7 @@ class StageEngineTest {
         goOn.countDown();
         soon().until(() -> answers.size() == 2);
         assertThat(answers.getLast().computing()).isFalse();
-        assertThat(answers.getLast().held()).isPositive();
+        assertThat(answers.getLast().cachedPositions()).isPositive();
         awaitEnd(sink);
     }
 
@@ -280,7 +280,7 @@ class StageEngineTest {
         RecordingSink bad =
                 new RecordingSink() {
                     @Override
-                    public void delta(int position, int[] committed, String shown) {
+                    public void onDelta(int position, int[] committed, String shown) {
                         throw new IllegalStateException("the reader is gone");
                     }
                 };
@@ -302,10 +302,10 @@ class StageEngineTest {
         head.start(
                 new GenerationStart(
                         ticket, Routes.sampling(3), PROMPT, new int[0], 5, text, sink, 1, 60_000));
-        soon().until(() -> head.stats().resting() == 1);
+        soon().until(() -> head.stats().cachedSessions() == 1);
 
         time.jump(Duration.ofMinutes(1));
-        soon().until(() -> head.stats().resting() == 0);
+        soon().until(() -> head.stats().cachedSessions() == 0);
     }
 
     /** The stage says when it computes, and waits there until it may go on. */

@@ -65,8 +65,8 @@ class StageSessionTest {
             assertThat(first).isEqualTo((float) rows.token[i]);
         }
         stage.compute(rows);
-        session.computed(slice);
-        log.append(slice.frame(stage.hiddenStates(), FakeStage.WIDTH, 0));
+        session.onComputed(slice);
+        log.append(slice.toFrame(stage.hiddenStates(), FakeStage.WIDTH, 0));
         return Arrays.copyOf(rows.token, rows.count());
     }
 
@@ -110,7 +110,7 @@ class StageSessionTest {
         assertThat(log.end()).isEqualTo(3);
         assertThat(session.end()).isEqualTo(5);
         assertThat(compute(9)).containsExactly(53, 54);
-        assertThat(log.from(0, 1, 9, Long.MAX_VALUE))
+        assertThat(log.replayFrom(0, 1, 9, Long.MAX_VALUE))
                 .extracting(Frame::endPosition)
                 .containsExactly(5);
     }

@@ -16,8 +16,8 @@ class StageWarmupTest {
     private static FakeStage rehearsed(Span span, int kvCells, long millisPerLook) {
         FakeStage stage = new FakeStage(span, kvCells, 4);
         long[] now = {0};
-        StageWarmup.of(
-                new LoadedStage(stage, stage.shape().head() ? new LetterVocabulary() : null),
+        StageWarmup.warmUp(
+                new LoadedStage(stage, stage.shape().isHead() ? new LetterVocabulary() : null),
                 () -> now[0] += TimeUnit.MILLISECONDS.toNanos(millisPerLook));
         return stage;
     }
@@ -27,7 +27,7 @@ class StageWarmupTest {
         for (Span span : SPANS) {
             FakeStage stage = rehearsed(span, 4096, 0);
 
-            assertThat(stage.computed()).as("rows of %s", span).isGreaterThan(128);
+            assertThat(stage.computedRows()).as("rows of %s", span).isGreaterThan(128);
             assertThat(stage.usedCells()).isZero();
             assertThat(stage.openSamplers()).isZero();
         }
@@ -38,7 +38,7 @@ class StageWarmupTest {
         for (Span span : SPANS) {
             FakeStage stage = rehearsed(span, 4096, 400);
 
-            assertThat(stage.computed()).as("rows of %s", span).isBetween(1, 40);
+            assertThat(stage.computedRows()).as("rows of %s", span).isBetween(1, 40);
             assertThat(stage.usedCells()).isZero();
         }
     }
@@ -48,7 +48,7 @@ class StageWarmupTest {
         for (Span span : SPANS) {
             FakeStage stage = rehearsed(span, 64, 0);
 
-            assertThat(stage.computed()).as("rows of %s", span).isBetween(1, 100);
+            assertThat(stage.computedRows()).as("rows of %s", span).isBetween(1, 100);
             assertThat(stage.usedCells()).isZero();
         }
     }

@@ -25,7 +25,7 @@ class TurnsFuzzTest {
     private static final int MOST_TOKENS = 20;
     private static final int TURNS = 12;
     private static final int REST_MILLIS = 300_000;
-    private static final long TOO_LARGE_TO_PARK = PrefixCache.LEAST_BYTES + 1;
+    private static final long TOO_LARGE_TO_PARK = PrefixCache.MIN_BYTES + 1;
 
     /** One chat, turn after turn. */
     private static final class Chat {
@@ -55,7 +55,7 @@ class TurnsFuzzTest {
         RingSimulation ring = ring(1, 100_000).with(Routes.even(3), 1000, 4);
         Chat chat = new Chat(6); // without a refrain
         say(ring, chat, Routes.even(3), Routes.prompt(400, 5));
-        assertThat(ring.worker("w1").stats().resting()).isEqualTo(1);
+        assertThat(ring.worker("w1").stats().cachedSessions()).isEqualTo(1);
         assertThat(ring.worker("w1").stats().sessions()).isZero();
         assertThat(ring.worker("w1").stats().kvReserved()).isZero();
         List<Integer> before = computed(ring);
@@ -72,11 +72,11 @@ class TurnsFuzzTest {
         RingSimulation ring = ring(2, 100_000).with(Routes.even(3), 1000, 4);
         Chat chat = new Chat(5);
         say(ring, chat, Routes.even(3), Routes.prompt(100, 5));
-        int head = ring.worker("w0").stage.computed();
+        int head = ring.worker("w0").stage.computedRows();
         ring.worker("w1").restart();
         say(ring, chat, Routes.even(3), joined(chat.tokens, Routes.prompt(7, 6)));
-        assertThat(ring.worker("w1").stage.computed()).isGreaterThan(107);
-        assertThat(ring.worker("w0").stage.computed() - head).isLessThan(60);
+        assertThat(ring.worker("w1").stage.computedRows()).isGreaterThan(107);
+        assertThat(ring.worker("w0").stage.computedRows() - head).isLessThan(60);
     }
 
     @ParameterizedTest
@@ -97,7 +97,7 @@ class TurnsFuzzTest {
         int all = next.length + sink.tokens.size() - 1;
         for (RouteStage stage : sink.routes.getLast().stages()) {
             String id = stage.workerId();
-            int rows = ring.worker(id).stage.computed() - before.getOrDefault(id, 0);
+            int rows = ring.worker(id).stage.computedRows() - before.getOrDefault(id, 0);
             int least = route.contains(stage) ? fed : all;
             assertThat(rows).as(id).isBetween(least, least + 8);
         }
@@ -176,9 +176,9 @@ class TurnsFuzzTest {
                 ring(3, 100_000).parking(TOO_LARGE_TO_PARK).with(Routes.even(2), 200, 1);
         Chat first = new Chat(1);
         say(ring, first, Routes.even(2), Routes.prompt(50, 1));
-        assertThat(ring.worker("w0").stats().resting()).isEqualTo(1);
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(1);
         say(ring, new Chat(2), Routes.even(2), Routes.prompt(50, 2));
-        assertThat(ring.worker("w0").stats().resting()).isEqualTo(1);
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(1);
         assertThat(ring.worker("w0").stage.usedCells()).isLessThan(100);
         say(ring, first, Routes.even(2), joined(first.tokens, Routes.prompt(3, 3)));
     }
@@ -191,9 +191,9 @@ class TurnsFuzzTest {
             say(ring, chat, Routes.even(2), Routes.prompt(100, chat.session));
         }
         StageStats stats = ring.worker("w1").stats();
-        assertThat(stats.resting()).isEqualTo(3);
-        assertThat(stats.restingCells()).isGreaterThan(300);
-        assertThat(stats.restingBytes()).isEqualTo(stats.restingCells() * 3L * Long.BYTES);
+        assertThat(stats.cachedSessions()).isEqualTo(3);
+        assertThat(stats.cachedCells()).isGreaterThan(300);
+        assertThat(stats.cachedBytes()).isEqualTo(stats.cachedCells() * 3L * Long.BYTES);
         assertThat(ring.worker("w1").stage.usedCells()).isZero();
         for (Chat chat : chats) {
             int[] next = joined(chat.tokens, Routes.prompt(7, 6));
@@ -207,18 +207,16 @@ class TurnsFuzzTest {
     @Test
     void theMemoryOfWhatIsParkedIsBoundedAndTheOldestGoes() {
         RingSimulation ring =
-                ring(3, 100_000)
-                        .parking(PrefixCache.LEAST_BYTES / 250)
-                        .with(Routes.even(2), 1000, 4);
+                ring(3, 100_000).parking(PrefixCache.MIN_BYTES / 250).with(Routes.even(2), 1000, 4);
         Chat first = new Chat(1);
         say(ring, first, Routes.even(2), Routes.prompt(100, 1));
         Chat second = new Chat(2);
         say(ring, second, Routes.even(2), Routes.prompt(100, 2));
-        assertThat(ring.worker("w0").stats().resting()).isEqualTo(2);
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(2);
         say(ring, new Chat(3), Routes.even(2), Routes.prompt(100, 3));
-        assertThat(ring.worker("w0").stats().resting()).isEqualTo(2);
-        assertThat(ring.worker("w0").stats().restingBytes())
-                .isLessThanOrEqualTo(PrefixCache.LEAST_BYTES);
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(2);
+        assertThat(ring.worker("w0").stats().cachedBytes())
+                .isLessThanOrEqualTo(PrefixCache.MIN_BYTES);
         int[] next = joined(second.tokens, Routes.prompt(7, 6));
         RecordingSink sink = say(ring, second, Routes.even(2), next);
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
@@ -229,17 +227,15 @@ class TurnsFuzzTest {
     @Test
     void memoryThatNoShardNeedsKeepsMoreUntilOneDoes() {
         RingSimulation ring =
-                ring(3, 100_000)
-                        .parking(PrefixCache.LEAST_BYTES / 250)
-                        .with(Routes.even(1), 1000, 4);
+                ring(3, 100_000).parking(PrefixCache.MIN_BYTES / 250).with(Routes.even(1), 1000, 4);
         StageCore core = ring.worker("w0").core;
-        core.spare(2 * PrefixCache.LEAST_BYTES);
+        core.setSpareBytes(2 * PrefixCache.MIN_BYTES);
         for (int session = 1; session <= 4; session++) {
             say(ring, new Chat(session), Routes.even(1), Routes.prompt(100, session));
         }
-        assertThat(ring.worker("w0").stats().resting()).isEqualTo(4);
-        core.spare(-1);
-        assertThat(ring.worker("w0").stats().resting()).isEqualTo(2);
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(4);
+        core.setSpareBytes(-1);
+        assertThat(ring.worker("w0").stats().cachedSessions()).isEqualTo(2);
     }
 
     @ParameterizedTest
@@ -270,8 +266,8 @@ class TurnsFuzzTest {
         RingSimulation ring = ring(4, 100_000).with(Routes.even(2), 200, 4);
         say(ring, new Chat(1), Routes.even(2), Routes.prompt(50, 1));
         ring.worker("w0").core.drain();
-        assertThat(ring.worker("w0").stats().resting()).isZero();
-        assertThat(ring.worker("w1").stats().resting()).isEqualTo(1);
+        assertThat(ring.worker("w0").stats().cachedSessions()).isZero();
+        assertThat(ring.worker("w1").stats().cachedSessions()).isEqualTo(1);
         ring.pass(REST_MILLIS + 1_000);
         GenerationRingTest.assertAllFree(ring);
     }
@@ -286,7 +282,7 @@ class TurnsFuzzTest {
         RingSimulation ring = ring(seed, logBytes);
         ring.recurrent = seed % 4 == 3;
         List<Long> parked =
-                List.of(8L, PrefixCache.LEAST_BYTES / (1 + random.nextInt(200)), TOO_LARGE_TO_PARK);
+                List.of(8L, PrefixCache.MIN_BYTES / (1 + random.nextInt(200)), TOO_LARGE_TO_PARK);
         ring.parking(parked.get(random.nextInt(3)));
         ring.with(route, cells, sequences).with(spares, cells, sequences);
         ring.routing = new SpareRouting(ring, random);
@@ -368,7 +364,7 @@ class TurnsFuzzTest {
                         start.prompt(),
                         start.committed(),
                         start.maxTokens(),
-                        start.text(),
+                        start.assembler(),
                         start.sink(),
                         chat.epoch,
                         REST_MILLIS));
@@ -387,12 +383,12 @@ class TurnsFuzzTest {
     }
 
     private static List<Integer> computed(RingSimulation ring) {
-        return ring.workers.values().stream().map(worker -> worker.stage.computed()).toList();
+        return ring.workers.values().stream().map(worker -> worker.stage.computedRows()).toList();
     }
 
     private static Map<String, Integer> computedBy(RingSimulation ring) {
         Map<String, Integer> rows = new TreeMap<>();
-        ring.workers.forEach((id, worker) -> rows.put(id, worker.stage.computed()));
+        ring.workers.forEach((id, worker) -> rows.put(id, worker.stage.computedRows()));
         return rows;
     }
 

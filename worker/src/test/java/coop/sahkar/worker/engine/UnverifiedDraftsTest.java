@@ -46,7 +46,7 @@ class UnverifiedDraftsTest {
         RingSimulation with = played(7, ODD);
         StageStats head = with.worker(route.getFirst().workerId()).stats();
         assertThat(head.drafts()).isPositive();
-        assertThat(head.draftsRight()).isPositive().isLessThanOrEqualTo(head.drafts());
+        assertThat(head.draftsAccepted()).isPositive().isLessThanOrEqualTo(head.drafts());
         assertThat(trips(with)).isLessThan(trips(played(0, ODD)) * 4 / 5);
     }
 

@@ -35,7 +35,7 @@ class ArchitectureTableTest {
         }
         Map<String, String> tested = new TreeMap<>();
         Arrays.stream(Architecture.values())
-                .filter(Architecture::mayBeCut)
+                .filter(Architecture::isSplittable)
                 .forEach(one ->
                         tested.put(
                                 one.id(),

@@ -95,22 +95,22 @@ class GgufReaderTest {
     @ValueSource(ints = {2, 3})
     void readsEveryKindOfValue(int version) throws GgufException {
         Metadata metadata = read(everyKindOfValue(version)).metadata();
-        assertThat(metadata.whole("u8")).hasValue(255);
-        assertThat(metadata.whole("i8")).hasValue(-1);
-        assertThat(metadata.whole("u16")).hasValue(65_534);
-        assertThat(metadata.whole("i16")).hasValue(-2);
-        assertThat(metadata.whole("u32")).hasValue(4_294_967_295L);
-        assertThat(metadata.whole("i32")).hasValue(-1);
+        assertThat(metadata.integer("u8")).hasValue(255);
+        assertThat(metadata.integer("i8")).hasValue(-1);
+        assertThat(metadata.integer("u16")).hasValue(65_534);
+        assertThat(metadata.integer("i16")).hasValue(-2);
+        assertThat(metadata.integer("u32")).hasValue(4_294_967_295L);
+        assertThat(metadata.integer("i32")).hasValue(-1);
         assertThat(metadata.value("f32"))
                 .contains(new MetadataValue.FloatValue(ValueType.F32, 1.5));
         assertThat(metadata.value("yes")).contains(new MetadataValue.BoolValue(true));
         assertThat(metadata.text("text")).contains("सहकार");
-        assertThat(metadata.whole("u64")).hasValue(-1);
-        assertThat(metadata.whole("i64")).hasValue(-5);
+        assertThat(metadata.integer("u64")).hasValue(-1);
+        assertThat(metadata.integer("i64")).hasValue(-5);
         assertThat(metadata.value("f64"))
                 .contains(new MetadataValue.FloatValue(ValueType.F64, 0.1));
-        assertThat(metadata.sequenceLength("none")).isZero();
-        assertThat(metadata.sequence("nested").orElseThrow().items())
+        assertThat(metadata.arrayLength("none")).isZero();
+        assertThat(metadata.array("nested").orElseThrow().items())
                 .containsExactly(
                         new MetadataValue.ArrayValue(ValueType.U32, wholes(1, 2)),
                         new MetadataValue.ArrayValue(
@@ -141,7 +141,7 @@ class GgufReaderTest {
         Metadata read = Metadata.decode(built.encoded(), "built");
         assertThat(read).isEqualTo(built);
         assertThat(read.keys()).containsExactly("a", "b", "c", "d", "e");
-        assertThat(read.whole("b")).hasValue(6);
+        assertThat(read.integer("b")).hasValue(6);
         assertThat(read.value("e")).contains(nested);
         assertThat(new MetadataBuilder().copy(read, key -> true).build()).isEqualTo(built);
     }
@@ -174,8 +174,8 @@ class GgufReaderTest {
             bytes.text("▁" + i);
         }
         Metadata metadata = read(bytes.done()).metadata();
-        assertThat(metadata.sequenceLength("t")).isEqualTo(tokens);
-        assertThat(metadata.sequence("t").orElseThrow().items().getLast())
+        assertThat(metadata.arrayLength("t")).isEqualTo(tokens);
+        assertThat(metadata.array("t").orElseThrow().items().getLast())
                 .isEqualTo(new MetadataValue.StringValue("▁259999"));
     }
 

@@ -52,7 +52,7 @@ class ManifestValidatorTest {
                 honest.vocabulary(),
                 honest.contextLength(),
                 honest.quantization(),
-                honest.grain(),
+                honest.granularity(),
                 honest.ggufVersion(),
                 metadata,
                 honest.keyValues(),
@@ -82,7 +82,7 @@ class ManifestValidatorTest {
 
     @Test
     void honestManifestPasses() throws Exception {
-        ManifestValidator.require(honest);
+        ManifestValidator.validate(honest);
         assertThat(honest.id()).isEqualTo("random-1@" + honest.digest());
         assertThat(honest.quantization()).isEqualTo("Q4_K");
         assertThat(honest.vocabulary()).isEqualTo(512);
@@ -142,7 +142,7 @@ class ManifestValidatorTest {
         assertProblem(
                 with(
                         metadata(keys ->
-                                keys.sequence(
+                                keys.array(
                                         "tokenizer.ggml.tokens",
                                         ValueType.STRING,
                                         List.of(new MetadataValue.StringValue("a")))),
@@ -170,7 +170,7 @@ class ManifestValidatorTest {
                         honest.vocabulary(),
                         honest.contextLength(),
                         honest.quantization(),
-                        honest.grain(),
+                        honest.granularity(),
                         honest.ggufVersion(),
                         honest.metadata(),
                         new KeyValueSection(24, honest.fileBytes(), two.sha256(), 2),
@@ -180,7 +180,7 @@ class ManifestValidatorTest {
     }
 
     private static void assertKeyValuesRefused(Metadata whole, String sentence) {
-        assertThatThrownBy(() -> ManifestValidator.requireKeyValues(honest, whole))
+        assertThatThrownBy(() -> ManifestValidator.validateKeyValues(honest, whole))
                 .isInstanceOf(GgufException.class)
                 .hasMessageContaining(sentence);
     }
@@ -201,7 +201,7 @@ class ManifestValidatorTest {
                         honest.vocabulary(),
                         honest.contextLength(),
                         honest.quantization(),
-                        honest.grain(),
+                        honest.granularity(),
                         honest.ggufVersion(),
                         honest.metadata(),
                         honest.keyValues(),
@@ -218,7 +218,7 @@ class ManifestValidatorTest {
                         honest.vocabulary(),
                         honest.contextLength(),
                         honest.quantization(),
-                        honest.grain(),
+                        honest.granularity(),
                         honest.ggufVersion(),
                         honest.metadata(),
                         honest.keyValues(),
@@ -228,7 +228,7 @@ class ManifestValidatorTest {
     }
 
     private static void assertProblem(ModelManifest manifest, String sentence) {
-        assertThatThrownBy(() -> ManifestValidator.require(manifest))
+        assertThatThrownBy(() -> ManifestValidator.validate(manifest))
                 .isInstanceOf(GgufException.class)
                 .hasMessageContaining(sentence);
     }
@@ -273,7 +273,7 @@ class ManifestValidatorTest {
                         .u32(architecture + ".attention.head_count", 4)
                         .u32(architecture + ".attention.sliding_window", window)
                         .build();
-        assertThat(ModelShape.of(metadata, "it.gguf").grain()).isEqualTo(grain);
+        assertThat(ModelShape.of(metadata, "it.gguf").granularity()).isEqualTo(grain);
     }
 
     /** Of 26 and 27 blocks llama.cpp expects other tensors. */

@@ -33,7 +33,7 @@ public final class ShardAssembler implements GgufWriter.TensorData {
 
     @Override
     public boolean fill(int index, long offset, ByteBuffer destination) throws IOException {
-        return switch (plan.pieces().get(index)) {
+        return switch (plan.tensors().get(index)) {
             case ShardTensor.Zero _ -> false;
             case ShardTensor.Copy(TensorEntry tensor, _) -> {
                 int start = destination.position();
@@ -47,7 +47,7 @@ public final class ShardAssembler implements GgufWriter.TensorData {
     @Override
     public void finished(int index) throws IOException {
         String found = ModelDigest.hex(digest);
-        if (plan.pieces().get(index) instanceof ShardTensor.Copy(TensorEntry tensor, _)
+        if (plan.tensors().get(index) instanceof ShardTensor.Copy(TensorEntry tensor, _)
                 && !found.equals(tensor.sha256())) {
             throw new GgufException(
                     "the tensor %s of %s arrived damaged: its SHA-256 is %s, not %s; fetch it again"

@@ -62,19 +62,19 @@ class ShardMetadataTest {
                 publish(
                         model,
                         keys ->
-                                keys.sequence(
+                                keys.array(
                                                 "llama.attention.head_count_kv",
                                                 ValueType.U32,
                                                 wholes(2, 4, 2, 8, 2, 1))
-                                        .sequence(
+                                        .array(
                                                 "llama.rope.dimension_sections",
                                                 ValueType.U32,
                                                 wholes(1, 2, 3, 4, 5, 6)),
                         Map.of());
         Metadata shard = ShardPlan.of(manifest, new Span(1, 4), published).metadata();
-        assertThat(shard.sequence("llama.attention.head_count_kv").orElseThrow().items())
+        assertThat(shard.array("llama.attention.head_count_kv").orElseThrow().items())
                 .isEqualTo(wholes(4, 2, 8));
-        assertThat(shard.sequenceLength("llama.rope.dimension_sections")).isEqualTo(6);
+        assertThat(shard.arrayLength("llama.rope.dimension_sections")).isEqualTo(6);
         ModelSizes sizes = ModelSizes.of(manifest);
         long perHead = 4L * model.headLength();
         assertThat(sizes.kvBytesPerPosition())
@@ -94,7 +94,7 @@ class ShardMetadataTest {
                                 new GgufLayout.TensorSpec(
                                         "rope_freqs.weight", TensorType.F32, List.of(16L))));
         for (int block = 0; block < manifest.blockCount(); block++) {
-            assertThat(ShardPlan.of(manifest, new Span(block, block + 1), published).pieces())
+            assertThat(ShardPlan.of(manifest, new Span(block, block + 1), published).tensors())
                     .extracting(ShardTensor::name)
                     .containsOnlyOnce("rope_freqs.weight", "output_norm.weight");
         }
@@ -109,7 +109,7 @@ class ShardMetadataTest {
                         Map.of());
         for (Span span : List.of(new Span(0, 2), new Span(2, 4), new Span(4, 6))) {
             Metadata shard = ShardPlan.of(manifest, span, published).metadata();
-            assertThat(shard.whole("phi3.rope.scaling.original_context_length")).hasValue(1);
+            assertThat(shard.integer("phi3.rope.scaling.original_context_length")).hasValue(1);
         }
     }
 
@@ -117,13 +117,15 @@ class ShardMetadataTest {
     void blocksThatOnlyPredictAreLeftOut() throws Exception {
         RandomModel model = RandomModel.small(Architecture.GLM4MOE, TensorType.F16, 1);
         ModelManifest manifest = publish(model, keys -> keys, Map.of());
-        assertThat(published.whole("glm4moe.block_count")).hasValue(model.blocks() + 1L);
+        assertThat(published.integer("glm4moe.block_count")).hasValue(model.blocks() + 1L);
         assertThat(manifest.blockCount()).isEqualTo(model.blocks());
         assertThat(ModelSizes.of(manifest).blockBytes()).hasSize(model.blocks());
         ShardPlan tail = ShardPlan.of(manifest, new Span(1, model.blocks()), published);
         assertThat(tail.metadata().keys()).doesNotContain("glm4moe.nextn_predict_layers");
-        assertThat(tail.metadata().whole("glm4moe.leading_dense_block_count")).hasValue(1);
-        assertThat(tail.needed()).extracting(TensorEntry::name).noneMatch(n -> n.contains("nextn"));
+        assertThat(tail.metadata().integer("glm4moe.leading_dense_block_count")).hasValue(1);
+        assertThat(tail.sourceTensors())
+                .extracting(TensorEntry::name)
+                .noneMatch(n -> n.contains("nextn"));
     }
 
     @Test
@@ -167,14 +169,13 @@ class ShardMetadataTest {
     @Test
     void newTypesAndArchitecturesNeedANewLibrary() throws Exception {
         RandomModel old = RandomModel.small(Architecture.LLAMA, TensorType.F16, 1);
-        assertThat(publish(old, keys -> keys, Map.of()).oldestRelease())
-                .isEqualTo(LlamaRelease.B4916);
+        assertThat(publish(old, keys -> keys, Map.of()).minRelease()).isEqualTo(LlamaRelease.B4916);
         RandomModel recent = RandomModel.small(Architecture.QWEN3, TensorType.F16, 1);
-        assertThat(publish(recent, keys -> keys, Map.of()).oldestRelease())
+        assertThat(publish(recent, keys -> keys, Map.of()).minRelease())
                 .isEqualTo(LlamaRelease.V0_5);
         GgufLayout.TensorSpec slot =
                 new GgufLayout.TensorSpec("blk.0.attn_gate.weight", TensorType.MXFP4, List.of(32L));
-        assertThat(publish(old, keys -> keys, Map.of("a", slot)).oldestRelease())
+        assertThat(publish(old, keys -> keys, Map.of("a", slot)).minRelease())
                 .isEqualTo(LlamaRelease.V0_5);
     }
 

@@ -60,8 +60,8 @@ class ShardTest {
             assertSameData(head, "output_norm.weight", file, "output_norm.weight");
             assertSameData(head, "blk.1.ffn_down.weight", file, "blk.1.ffn_down.weight");
             assertThat(names(head)).doesNotContain("output.weight", "blk.2.attn_q.weight");
-            assertThat(head.metadata().whole("llama.block_count")).hasValue(2);
-            assertThat(head.metadata().sequenceLength("tokenizer.ggml.tokens")).isEqualTo(512);
+            assertThat(head.metadata().integer("llama.block_count")).hasValue(2);
+            assertThat(head.metadata().arrayLength("tokenizer.ggml.tokens")).isEqualTo(512);
         }
     }
 
@@ -76,9 +76,9 @@ class ShardTest {
             assertThat(embedding.shape()).containsExactly(256L, 32L);
             assertThat(middle.data(embedding).asByteBuffer().getInt(256)).isZero();
             assertThat(middle.metadata().text("tokenizer.ggml.model")).contains("no_vocab");
-            assertThat(middle.metadata().whole("llama.vocab_size")).hasValue(32);
+            assertThat(middle.metadata().integer("llama.vocab_size")).hasValue(32);
             assertThat(middle.metadata().keys()).doesNotContain("tokenizer.ggml.tokens");
-            assertThat(middle.metadata().whole("sahkar.span.first")).hasValue(2);
+            assertThat(middle.metadata().integer("sahkar.span.first")).hasValue(2);
         }
     }
 
@@ -156,7 +156,7 @@ class ShardTest {
             assertThat(ModelSizes.of(file)).isEqualTo(sizes);
             Span whole = new Span(0, manifest.blockCount());
             List<Span> spans = new ArrayList<>(List.of(whole));
-            Cuts cuts = manifest.cuts();
+            Cuts cuts = manifest.splitPoints();
             if (cuts.units() > 1) {
                 int middle = cuts.span(0, cuts.units() / 2).end();
                 spans.add(new Span(0, middle));
@@ -164,10 +164,10 @@ class ShardTest {
             }
             for (Span span : spans) {
                 ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
-                assertThat(plan.needed().stream().mapToLong(TensorEntry::bytes).sum())
+                assertThat(plan.sourceTensors().stream().mapToLong(TensorEntry::bytes).sum())
                         .isEqualTo(sizes.shardBytes(span));
                 try (GgufFile shard = shard(file, manifest, span)) {
-                    assertThat(shard.tensors()).hasSameSizeAs(plan.pieces());
+                    assertThat(shard.tensors()).hasSameSizeAs(plan.tensors());
                 }
             }
         }
@@ -180,12 +180,12 @@ class ShardTest {
             int cells = 4096;
             long keysAndValues = cells * 2L * (32 + 32) * 2;
             long state = (3 * (128 + 2 * 2 * 32) + 32 * 128) * 4L;
-            assertThat(ModelSizes.sequences(manifest, cells))
+            assertThat(ModelSizes.maxSequences(manifest, cells))
                     .isEqualTo((int) (keysAndValues / (3 * state)));
-            assertThat(ModelSizes.sequences(manifest, 100)).isEqualTo(1);
+            assertThat(ModelSizes.maxSequences(manifest, 100)).isEqualTo(1);
         }
         try (GgufFile file = model(RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 8))) {
-            assertThat(ModelSizes.sequences(manifest(file), 100)).isEqualTo(Integer.MAX_VALUE);
+            assertThat(ModelSizes.maxSequences(manifest(file), 100)).isEqualTo(Integer.MAX_VALUE);
         }
     }
 

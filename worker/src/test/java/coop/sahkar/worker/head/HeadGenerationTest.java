@@ -41,9 +41,9 @@ class HeadGenerationTest {
     }
 
     private static void feedAll(HeadGeneration generation) {
-        for (Chunk next = generation.next(0, micros(0));
+        for (Chunk next = generation.nextChunk(0, micros(0));
                 next != null;
-                next = generation.next(0, micros(0))) {
+                next = generation.nextChunk(0, micros(0))) {
             generation.onProgress(next.firstPosition() + next.tokens().length, 0);
         }
     }
@@ -60,16 +60,16 @@ class HeadGenerationTest {
     @Test
     void thePromptGoesInChunksAndTwoAreUnderWayAtMost() {
         HeadGeneration generation = generation(NONE, 5, List.of());
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("0+4");
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("4+4");
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("none");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("0+4");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("4+4");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
         generation.onProgress(4, 0);
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("8+2?");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("8+2?");
         generation.onProgress(8, 0);
         assertThat(sink.prefilled).containsExactly(4, 8);
         onToken(generation, 10, 3, 0);
         assertThat(sink.prefilled).containsExactly(4, 8, 10);
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
     }
 
     @Test
@@ -84,7 +84,7 @@ class HeadGenerationTest {
                 new GenerationStart(TICKET, Routes.sampling(1), PROMPT, heard, 9, text, sink, 1, 0);
         HeadGeneration generation =
                 new HeadGeneration(
-                        back.goingOn(new PastTurn(past)),
+                        back.resumeFrom(new PastTurn(past)),
                         new LetterVocabulary(),
                         4,
                         2,
@@ -96,26 +96,26 @@ class HeadGenerationTest {
         assertThat(sink.tokens).containsExactly(2, 3);
         assertThat(generation.fixedPositions()).isEqualTo(PROMPT.length + 2);
         past[0]++;
-        assertThat(back.goingOn(new PastTurn(past))).isEqualTo(back);
+        assertThat(back.resumeFrom(new PastTurn(past))).isEqualTo(back);
     }
 
     @Test
     void theNextTurnIsFedAtOnceFromWhatTheHeadHolds() {
         HeadGeneration generation = generation(NONE, 5, List.of());
-        generation.begins(9);
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("9+1?");
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("none");
+        generation.onCacheHit(9);
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("9+1?");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
     }
 
     @Test
     void whatAllStagesLostIsFedInAWindowTooThoughTheHeadHeldIt() {
         HeadGeneration generation = generation(NONE, 5, List.of());
-        generation.begins(9);
-        generation.next(0, micros(0));
+        generation.onCacheHit(9);
+        generation.nextChunk(0, micros(0));
         generation.rewind(0);
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("0+4");
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("4+4");
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("none");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("0+4");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("4+4");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
     }
 
     @Test
@@ -127,7 +127,7 @@ class HeadGenerationTest {
         assertThat(sink.tokens).isEmpty();
         onToken(generation, 10, 3, 0);
         onToken(generation, 10, 4, 0);
-        generation.tell();
+        generation.flushDeltas();
         assertThat(sink.tokens).containsExactly(3);
     }
 
@@ -139,8 +139,8 @@ class HeadGenerationTest {
         onToken(generation, 11, 0, micros(500));
         assertThat(sink.text.toString()).isEqualTo("A");
         assertThat(sink.end).isEqualTo(new GenerationEnd(false, 10, 2, 300, 200, 0, 0, 0));
-        assertThat(generation.over()).isTrue();
-        assertThat(generation.next(0, micros(0))).isNull();
+        assertThat(generation.isDone()).isTrue();
+        assertThat(generation.nextChunk(0, micros(0))).isNull();
     }
 
     @Test
@@ -165,7 +165,7 @@ class HeadGenerationTest {
         onToken(generation, 11, 3, 0);
         assertThat(sink.text.toString()).isEqualTo("B");
         assertThat(sink.end).isNotNull();
-        assertThat(sink.end.length()).isFalse();
+        assertThat(sink.end.lengthLimited()).isFalse();
     }
 
     @Test
@@ -173,10 +173,10 @@ class HeadGenerationTest {
         HeadGeneration generation = generation(NONE, 9, List.of("BC"));
         feedAll(generation);
         onToken(generation, 10, 2, 0);
-        assertThat(generation.over()).isFalse();
+        assertThat(generation.isDone()).isFalse();
         onToken(generation, 11, 3, 0);
         assertThat(sink.end).isNotNull();
-        assertThat(sink.end.length()).isFalse();
+        assertThat(sink.end.lengthLimited()).isFalse();
         assertThat(sink.tokens).containsExactly(2, 3);
     }
 
@@ -187,19 +187,19 @@ class HeadGenerationTest {
         onToken(generation, 10, 2, 0);
         onToken(generation, 11, 3, 0);
         assertThat(sink.end).isNotNull();
-        assertThat(sink.end.length()).isTrue();
+        assertThat(sink.end.lengthLimited()).isTrue();
     }
 
     @Test
     void theTicketsPositionsEndItByLength() {
         HeadGeneration generation = generation(NONE, 1000, List.of());
         for (int position = 10; position < 30; position++) {
-            assertThat(generation.over()).isFalse();
+            assertThat(generation.isDone()).isFalse();
             feedAll(generation);
             onToken(generation, position, 2, 0);
         }
         assertThat(sink.end).isNotNull();
-        assertThat(sink.end.length()).isTrue();
+        assertThat(sink.end.lengthLimited()).isTrue();
         assertThat(sink.end.completionTokens()).isEqualTo(20);
     }
 
@@ -221,12 +221,12 @@ class HeadGenerationTest {
         HeadGeneration generation = generation(NONE, 5, List.of());
         feedAll(generation);
         onToken(generation, 10, 7, 0);
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
         generation.rewind(5);
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("5+4");
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("9+2?");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("5+4");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("9+2?");
         onToken(generation, 11, 8, 0);
-        generation.tell();
+        generation.flushDeltas();
         assertThat(sink.tokens).containsExactly(7, 8);
     }
 
@@ -235,13 +235,13 @@ class HeadGenerationTest {
         HeadGeneration generation = generation(NONE, 5, List.of());
         feedAll(generation);
         onToken(generation, 10, 7, micros(1000));
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
         generation.checkStall(micros(500_000));
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("none");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
         generation.checkStall(micros(501_000));
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
         generation.checkStall(micros(700_000));
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("none");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("none");
         generation.checkStall(micros(1_001_000));
         assertThat(sink.problem).isNotNull();
         assertThat(sink.problem.kind()).isEqualTo(Problem.Kind.WORKER_LOST);
@@ -250,8 +250,8 @@ class HeadGenerationTest {
     @Test
     void aSlowRingIsGivenMoreTime() {
         HeadGeneration generation = generation(NONE, 5, List.of());
-        generation.next(0, micros(0));
-        generation.computed(micros(100_000));
+        generation.nextChunk(0, micros(0));
+        generation.onBatchComputed(micros(100_000));
         generation.checkStall(micros(2_399_000));
         assertThat(sink.over()).isFalse();
         generation.checkStall(micros(2_400_000));
@@ -289,7 +289,7 @@ class HeadGenerationTest {
                 new HeadGeneration(
                         start, new LetterVocabulary(), 32, 2, STALL_MILLIS, 1, micros(0));
         generation.begin();
-        assertThat(shown(generation.next(8, micros(0)))).isEqualTo("0+20?");
+        assertThat(shown(generation.nextChunk(8, micros(0)))).isEqualTo("0+20?");
         generation.onToken(token(20, 1), micros(10));
         return generation;
     }
@@ -297,20 +297,20 @@ class HeadGenerationTest {
     @Test
     void draftsThatCameTrueAreNotFedAgain() {
         HeadGeneration generation = repeating(10);
-        Chunk drafted = generation.next(3, micros(0));
+        Chunk drafted = generation.nextChunk(3, micros(0));
         assertThat(drafted).isNotNull();
         assertThat(drafted.tokens()).startsWith(1, 2, 3);
         assertThat(drafted.drafts()).isBetween(2, 3);
         generation.onToken(token(21, 2), micros(20));
         generation.onToken(token(22, 9), micros(20));
         // The token at 21 is in the ring; that at 22 is to take the wrong draft's place.
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("22+1?");
-        assertThat(generation.draftsRight()).isEqualTo(1);
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("22+1?");
+        assertThat(generation.draftsAccepted()).isEqualTo(1);
     }
 
     @Test
     void noDraftIsSentForWhatWillNotBeSaid() {
-        Chunk drafted = repeating(4).next(8, micros(0));
+        Chunk drafted = repeating(4).nextChunk(8, micros(0));
         assertThat(drafted).isNotNull();
         assertThat(drafted.drafts()).isLessThanOrEqualTo(2); // positions 21, 22; 23 is the last
     }
@@ -318,9 +318,9 @@ class HeadGenerationTest {
     @Test
     void afterARewindAllIsFedAgain() {
         HeadGeneration generation = repeating(10);
-        assertThat(generation.next(3, micros(0))).isNotNull();
+        assertThat(generation.nextChunk(3, micros(0))).isNotNull();
         generation.rewind(20);
         generation.onToken(token(21, 2), micros(20));
-        assertThat(shown(generation.next(0, micros(0)))).isEqualTo("20+2?");
+        assertThat(shown(generation.nextChunk(0, micros(0)))).isEqualTo("20+2?");
     }
 }

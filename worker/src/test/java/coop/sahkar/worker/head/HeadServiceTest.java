@@ -106,7 +106,7 @@ final class HeadServiceTest {
         }
 
         @Override
-        public void peerLost(String workerId, String reason) {}
+        public void onPeerLost(String workerId, String reason) {}
     }
 
     private static final class Events implements StreamObserver<GenerationEvent> {
@@ -215,9 +215,9 @@ final class HeadServiceTest {
         assertThat(start.maxTokens()).isEqualTo(5);
         assertThat(start.sampling().topP()).isEqualTo(1);
         assertThat(ring.directory().sessionCount()).isEqualTo(1);
-        start.sink().prefilled(3);
-        start.sink().delta(3, new int[] {'y', 'o'}, start.text().accept('y'));
-        start.sink().finished(new GenerationEnd(true, 3, 2, 10, 20, 0, 0, 0));
+        start.sink().onPrefill(3);
+        start.sink().onDelta(3, new int[] {'y', 'o'}, start.assembler().accept('y'));
+        start.sink().onFinished(new GenerationEnd(true, 3, 2, 10, 20, 0, 0, 0));
         await().until(() -> events.completed);
         assertThat(events.got.stream().map(GenerationEvent::getEventCase))
                 .containsExactly(
@@ -254,9 +254,9 @@ final class HeadServiceTest {
     void theTailIsToldWhatEndsAnAnswerThatMustGoOn() throws Exception {
         assertThat(refusal(sampled(s -> s.addStopTokens(258))).field()).isEqualTo("stop_token_ids");
         run(sampled(s -> s.addStopTokens('x').setMinTokens(9)));
-        Sampling.Stop ends = started().sampling().ends();
+        Sampling.Stop ends = started().sampling().stop();
         assertThat(ends.tokens()).containsExactly((int) 'x', ByteVocabulary.END);
-        assertThat(ends.least()).isEqualTo(9);
+        assertThat(ends.minTokens()).isEqualTo(9);
     }
 
     @Test
@@ -348,7 +348,7 @@ final class HeadServiceTest {
         await().until(() -> second.completed);
         assertThat(second.got.getLast().getFailed().getProblem().getMessage()).contains("already");
         assertThat(ring.directory().sessionCount()).isEqualTo(1);
-        start.sink().finished(new GenerationEnd(false, 2, 1, 1, 1, 0, 0, 0));
+        start.sink().onFinished(new GenerationEnd(false, 2, 1, 1, 1, 0, 0, 0));
         await().until(() -> first.completed);
         assertThat(first.got.getLast().hasFinished()).isTrue();
     }
@@ -391,9 +391,9 @@ final class HeadServiceTest {
         String piece = "text that fills the pipe ".repeat(40);
         int count = 2000;
         for (int i = 0; i < count; i++) {
-            start.sink().delta(2 + i, new int[] {i % 256}, piece);
+            start.sink().onDelta(2 + i, new int[] {i % 256}, piece);
         }
-        start.sink().finished(new GenerationEnd(false, 2, count, 1, 1, 0, 0, 0));
+        start.sink().onFinished(new GenerationEnd(false, 2, count, 1, 1, 0, 0, 0));
         await().until(() -> events.completed);
         int tokens = 0;
         int bytes = 0;

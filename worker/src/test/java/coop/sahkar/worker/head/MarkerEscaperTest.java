@@ -77,7 +77,7 @@ final class MarkerEscaperTest {
         int[] tokens = tokens(vocabulary, template, chat);
         ByteArrayOutputStream text = new ByteArrayOutputStream();
         for (int i = 1; i < tokens.length; i++) {
-            byte[] piece = vocabulary.written(tokens[i]);
+            byte[] piece = vocabulary.pieceWithSpecial(tokens[i]);
             text.writeBytes(
                     piece.length == 1
                             ? piece

@@ -16,14 +16,14 @@ final class ReasoningTagsTest {
                     List.of("<think>", "</think>", "<|channel>", "<channel|>"));
 
     private static ThoughtMarks marks(String template, String prompt) {
-        return ReasoningTags.in(template)
+        return ReasoningTags.fromTemplateSource(template)
                 .orElseThrow()
-                .behind(VOCABULARY.tokenize(prompt, false, true), VOCABULARY);
+                .toWire(VOCABULARY.tokenize(prompt, false, true), VOCABULARY);
     }
 
     @Test
     void aTemplateKnowsWhatItsModelWritesAroundThoughts() {
-        assertThat(ReasoningTags.in("{{ messages }}")).isEmpty();
+        assertThat(ReasoningTags.fromTemplateSource("{{ messages }}")).isEmpty();
         assertThat(marks("{% if '</think>' in content %}", "x").getBegin()).isEqualTo("<think>");
         assertThat(marks("[THINK]a[/THINK]", "x").getEnd()).isEqualTo("[/THINK]");
     }

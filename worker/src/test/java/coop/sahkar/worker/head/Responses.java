@@ -26,7 +26,8 @@ final class Responses {
         StringBuilder text = new StringBuilder();
         for (int token : vocabulary.tokenize(response, false, true)) {
             // b4916 loads no gpt-oss, and would stop at Harmony's <|end|>.
-            if (vocabulary.endsGeneration(token) && token != vocabulary.markers().id("<|end|>")) {
+            if (vocabulary.isEndOfGeneration(token)
+                    && token != vocabulary.markers().id("<|end|>")) {
                 break;
             }
             text.append(assembler.accept(token));

@@ -29,18 +29,18 @@ class RouteMonitorTest {
     private void trips(int count, long millis) {
         for (int i = 0; i < count; i++) {
             now += millis(millis);
-            watch.moved(now);
+            watch.onProgress(now);
         }
     }
 
     private Verdict after(long millis) {
         now += millis(millis);
-        return watch.look(now, BATCH);
+        return watch.tick(now, BATCH);
     }
 
     /** A stage that holds, has queued and has sent so much. */
     private void answers(int round, int stage, int held, int queued, int sent) {
-        watch.answered(
+        watch.onProbeReply(
                 new ProbeResponse(
                         SESSION, 1, stage, round, true, held, queued, true, sent, 1000, 1000));
     }
@@ -51,7 +51,7 @@ class RouteMonitorTest {
         if (tripMillis > 0) {
             trips(5, tripMillis);
         }
-        assertThat(watch.deadlineNanos()).isEqualTo(millis(deadlineMillis));
+        assertThat(watch.silenceTimeoutNanos()).isEqualTo(millis(deadlineMillis));
         assertThat(after(deadlineMillis - 1)).isEqualTo(new Healthy());
         assertThat(after(1)).isEqualTo(new ProbeAll(1));
     }
@@ -61,7 +61,7 @@ class RouteMonitorTest {
         trips(4, 10);
         trips(1, 1000);
         trips(2, 10);
-        assertThat(watch.deadlineNanos()).isEqualTo(millis(2000));
+        assertThat(watch.silenceTimeoutNanos()).isEqualTo(millis(2000));
         after(2000);
         answers(1, 0, 9, 9, 9);
         answers(1, 1, 9, 9, 9);
@@ -86,9 +86,9 @@ class RouteMonitorTest {
         answers(1, 0, 9, 9, 9);
         answers(1, 1, 9, 9, 9);
         now += millis(500);
-        assertThat(watch.look(now, millis(200))).isEqualTo(new Healthy());
+        assertThat(watch.tick(now, millis(200))).isEqualTo(new Healthy());
         now += millis(300);
-        assertThat(watch.look(now, millis(200))).isInstanceOf(Lost.class);
+        assertThat(watch.tick(now, millis(200))).isInstanceOf(Lost.class);
     }
 
     /** Another thread of its worker says so, however long the batch takes. */
@@ -99,7 +99,7 @@ class RouteMonitorTest {
             assertThat(after(10_000)).isEqualTo(new ProbeAll(round));
             answers(round, 0, 9, 9, 9);
             answers(round, 1, 9, 9, 9);
-            watch.answered(computing(2, round));
+            watch.onProbeReply(computing(2, round));
             assertThat(after(5000)).isEqualTo(new Healthy());
         }
     }
@@ -111,9 +111,9 @@ class RouteMonitorTest {
         for (int round = 1; round <= 2; round++) {
             assertThat(after(300)).isEqualTo(new ProbeAll(round));
             answers(round, 0, 9, 9, 9);
-            watch.answered(computing(2, round));
+            watch.onProbeReply(computing(2, round));
             answers(round, 2, 8, 8, 8);
-            watch.answered(computing(2, round));
+            watch.onProbeReply(computing(2, round));
             answers(round, 1, 9, 9, 9);
             Verdict cut = new Lost(List.of(2), "gets nothing from the stage before it");
             assertThat(after(0)).isEqualTo(round == 1 ? new Retransmit() : cut);
@@ -160,9 +160,9 @@ class RouteMonitorTest {
         for (int round = 1; round <= 2; round++) {
             assertThat(after(300)).isEqualTo(new ProbeAll(round));
             answers(round, 0, 9, 9, 9);
-            watch.answered(
+            watch.onProbeReply(
                     new ProbeResponse(SESSION, 1, 1, round, true, 9, 9, flowing, sent, 0, 0));
-            watch.answered(
+            watch.onProbeReply(
                     new ProbeResponse(SESSION, 1, 2, round, open, queued, queued, tail, end, 0, 0));
             last = after(0);
             if (round == 1) {
@@ -178,7 +178,7 @@ class RouteMonitorTest {
         assertThat(cutBetween(1, 2)).isEqualTo(List.of(2));
         assertThat(cutBetween(1, 2)).isEqualTo(List.of(1));
         assertThat(cutBetween(1, 2)).isEqualTo(List.of(2));
-        watch.moved(now);
+        watch.onProgress(now);
         assertThat(cutBetween(1, 2)).isEqualTo(List.of(2));
         assertThat(cutBetween(0, 1)).isEqualTo(List.of(1));
         assertThat(cutBetween(0, 1)).isEqualTo(List.of(1));
@@ -196,7 +196,7 @@ class RouteMonitorTest {
                 }
             }
         }
-        watch.rerouted(3, now);
+        watch.onRerouted(3, now);
         return ((Lost) last).stages();
     }
 
@@ -225,29 +225,31 @@ class RouteMonitorTest {
             }
             assertThat(after(0)).isEqualTo(new Healthy());
         }
-        watch.moved(now);
-        assertThat(watch.deadlineNanos()).isEqualTo(millis(10_000));
+        watch.onProgress(now);
+        assertThat(watch.silenceTimeoutNanos()).isEqualTo(millis(10_000));
     }
 
     @Test
     void aWorkerFarSlowerThanItUsedToBeIsReplaced() {
-        trips(RouteMonitor.TRIPS, 40);
-        trips(RouteMonitor.TRIPS - 1, 400);
+        trips(RouteMonitor.ROUND_TRIP_WINDOW, 40);
+        trips(RouteMonitor.ROUND_TRIP_WINDOW - 1, 400);
         assertThat(after(0)).isEqualTo(new Healthy());
         trips(1, 400);
         assertThat(after(0)).isEqualTo(new ProbeAll(1));
         answers(1, 0, 9, 9, 9);
         trips(1, 400);
-        watch.answered(new ProbeResponse(SESSION, 1, 1, 1, true, 9, 9, true, 9, 370_000, 15_000));
-        watch.answered(new ProbeResponse(SESSION, 1, 2, 1, true, 9, 9, true, 9, 11_000, 10_000));
+        watch.onProbeReply(
+                new ProbeResponse(SESSION, 1, 1, 1, true, 9, 9, true, 9, 370_000, 15_000));
+        watch.onProbeReply(
+                new ProbeResponse(SESSION, 1, 2, 1, true, 9, 9, true, 9, 11_000, 10_000));
         assertThat(after(0))
                 .isEqualTo(new Lost(List.of(1), "takes 25 times as long as it used to"));
     }
 
     @Test
     void aRouteThatIsSlowForAnotherReasonIsKept() {
-        trips(RouteMonitor.TRIPS, 40);
-        trips(RouteMonitor.TRIPS, 400);
+        trips(RouteMonitor.ROUND_TRIP_WINDOW, 40);
+        trips(RouteMonitor.ROUND_TRIP_WINDOW, 400);
         assertThat(after(0)).isEqualTo(new ProbeAll(1));
         for (int stage = 0; stage < 3; stage++) {
             answers(1, stage, 9, 9, 9);
@@ -259,7 +261,7 @@ class RouteMonitorTest {
     @Test
     void aHeadThatIsTheWholeRouteWatchesNobody() {
         RouteMonitor alone = new RouteMonitor(1, 1, 0);
-        assertThat(alone.look(millis(100_000), BATCH)).isEqualTo(new Healthy());
+        assertThat(alone.tick(millis(100_000), BATCH)).isEqualTo(new Healthy());
     }
 
     @Test
@@ -278,10 +280,10 @@ class RouteMonitorTest {
     @Test
     void theFactorStretchesTheTripTimeThatCountsAsSlow() {
         watch = new RouteMonitor(3, 100, now);
-        trips(RouteMonitor.TRIPS + 1, 40);
-        trips(RouteMonitor.TRIPS, 32_000);
+        trips(RouteMonitor.ROUND_TRIP_WINDOW + 1, 40);
+        trips(RouteMonitor.ROUND_TRIP_WINDOW, 32_000);
         assertThat(after(0)).isEqualTo(new Healthy());
-        trips(RouteMonitor.TRIPS, 32_001);
+        trips(RouteMonitor.ROUND_TRIP_WINDOW, 32_001);
         assertThat(after(0)).isEqualTo(new ProbeAll(1));
     }
 }

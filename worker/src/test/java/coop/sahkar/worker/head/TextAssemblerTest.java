@@ -66,7 +66,7 @@ final class TextAssemblerTest {
             List<byte[]> pieces = split(text.getBytes(UTF_8), random);
             StringBuilder shown = new StringBuilder();
             TextAssembler assembler = new TextAssembler(pieces::get, stops, 0);
-            for (int token = 0; token < pieces.size() && !assembler.stopped(); token++) {
+            for (int token = 0; token < pieces.size() && !assembler.isStopped(); token++) {
                 String delta = assembler.accept(token);
                 assertThat(delta).doesNotContain("\ufffd");
                 shown.append(delta);
@@ -74,9 +74,9 @@ final class TextAssemblerTest {
             }
             shown.append(assembler.finish());
             assertThat(shown.toString()).as("%s without %s", text, stops).isEqualTo(expected);
-            assertThat(assembler.stopped()).isEqualTo(!expected.equals(text));
-            assertThat(text).startsWith(expected + assembler.stop());
-            assertThat(assembler.stop().isEmpty()).isEqualTo(!assembler.stopped());
+            assertThat(assembler.isStopped()).isEqualTo(!expected.equals(text));
+            assertThat(text).startsWith(expected + assembler.matchedStop());
+            assertThat(assembler.matchedStop().isEmpty()).isEqualTo(!assembler.isStopped());
             String delivered =
                     expected.substring(
                             0,
@@ -131,9 +131,9 @@ final class TextAssemblerTest {
         TextAssembler assembler = new TextAssembler(pieces::get, List.of("<|end|>"), 0);
         assertThat(assembler.accept(0)).isEqualTo("Hi ");
         assertThat(assembler.accept(1)).isEmpty();
-        assertThat(assembler.stopped()).isFalse();
+        assertThat(assembler.isStopped()).isFalse();
         assertThat(assembler.accept(2)).isEmpty();
-        assertThat(assembler.stopped()).isTrue();
+        assertThat(assembler.isStopped()).isTrue();
         assertThat(assembler.finish()).isEmpty();
     }
 

@@ -45,7 +45,7 @@ final class ToolCallTranslatorTest {
         while (rest.hasRemaining()) {
             translated.writeBytes(translator.next(1 + random.nextInt(most)));
         }
-        translated.writeBytes(translator.rest());
+        translated.writeBytes(translator.flush());
         return translated.toString(UTF_8);
     }
 

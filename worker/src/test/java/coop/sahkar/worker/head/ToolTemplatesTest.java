@@ -78,11 +78,11 @@ final class ToolTemplatesTest {
                         rendered -> {
                             String text = rendered.text();
                             assertThat(text).contains("Finds trains.", VALUE, "the-result");
-                            if (template.thoughts()
-                                    .filter(ReasoningTags::channels)
+                            if (template.reasoningTags()
+                                    .filter(ReasoningTags::usesChannels)
                                     .isEmpty()) { // its test has the tokens that it takes
-                                assertThat(TemplateValues.parsed(called(template, text)))
-                                        .isEqualTo(TemplateValues.parsed(ARGUMENTS));
+                                assertThat(TemplateValues.parse(called(template, text)))
+                                        .isEqualTo(TemplateValues.parse(ARGUMENTS));
                             }
                         });
     }

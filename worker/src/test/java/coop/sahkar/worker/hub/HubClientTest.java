@@ -86,7 +86,7 @@ class HubClientTest {
         assertThat(found.fileName()).isEqualTo(file);
         assertThat(found.licence()).isEqualTo("apache-2.0");
         assertThat(found.files()).hasSize(file.contains("-of-") ? 2 : 1);
-        assertThat(found.addresses().getFirst().toString())
+        assertThat(found.urls().getFirst().toString())
                 .startsWith(hub.address() + "/user/tiny/resolve/0123")
                 .endsWith(file);
     }

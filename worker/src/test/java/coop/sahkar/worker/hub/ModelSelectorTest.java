@@ -17,7 +17,7 @@ class ModelSelectorTest {
                         .map(entry -> new HubFile(entry[0], Long.parseLong(entry[1]) << 20, ""))
                         .toList();
         return new ModelSelector(HubName.of("user/repo" + suffix, "").orElseThrow(), files)
-                .chosen()
+                .select()
                 .path();
     }
 

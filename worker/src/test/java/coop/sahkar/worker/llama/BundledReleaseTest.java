@@ -39,19 +39,19 @@ class BundledReleaseTest {
         "Linux,riscv64,linux-riscv64"
     })
     void isLookedForUnderTheNameOfTheBuild(String os, String arch, String name) {
-        assertThat(BundledRelease.system(os, arch)).isEqualTo(name);
+        assertThat(BundledRelease.platformName(os, arch)).isEqualTo(name);
     }
 
     @Test
     void theOldLibraryComputesWhereThereIsNoReleaseOrABrokenOne(@TempDir Path home)
             throws IOException, StageException {
-        assertThat(BundledRelease.in(home)).isEmpty();
+        assertThat(BundledRelease.find(home)).isEmpty();
         assertThat(LlamaLibrary.bundled(home, TestModels.CACHE).release()).isEqualTo("b4916");
 
-        Path release = home.resolve("lib/llama").resolve(BundledRelease.here());
+        Path release = home.resolve("lib/llama").resolve(BundledRelease.currentPlatform());
         Files.createDirectories(release);
         Files.writeString(release.resolve("libllama.so"), "half a download");
-        assertThat(BundledRelease.in(home)).contains(release);
+        assertThat(BundledRelease.find(home)).contains(release);
         assertThat(LlamaLibrary.bundled(home, TestModels.CACHE).release()).isEqualTo("b4916");
     }
 
@@ -66,7 +66,10 @@ class BundledReleaseTest {
     }
 
     static Stream<Path> ownRelease() {
-        return Stream.of(TestModels.NATIVES.resolve(BundledRelease.here()).toAbsolutePath())
+        return Stream.of(
+                        TestModels.NATIVES
+                                .resolve(BundledRelease.currentPlatform())
+                                .toAbsolutePath())
                 .filter(Files::isDirectory);
     }
 
@@ -126,7 +129,7 @@ class BundledReleaseTest {
         Set<String> names = new TreeSet<>();
         try (Arena arena = Arena.ofShared()) {
             List<SymbolLookup> parts = new ArrayList<>();
-            for (Path part : LlamaLibrary.parts(own)) {
+            for (Path part : LlamaLibrary.libraryFiles(own)) {
                 parts.add(SymbolLookup.libraryLookup(part, arena));
             }
             Symbols symbols =

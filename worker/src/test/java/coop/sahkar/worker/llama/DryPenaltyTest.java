@@ -29,7 +29,8 @@ class DryPenaltyTest {
         byte[] bytes = text.getBytes(UTF_8);
         int[] history = IntStream.range(0, bytes.length).map(i -> bytes[i] & 0xFF).toArray();
         Sampling.Dry dry = new Sampling.Dry(1, 2, 2, window, List.of(breakers));
-        return new DryPenalty(dry, token -> new byte[] {(byte) token}).at(history.length, history);
+        return new DryPenalty(dry, token -> new byte[] {(byte) token})
+                .penaltiesAt(history.length, history);
     }
 
     @Test
@@ -99,7 +100,8 @@ class DryPenaltyTest {
                         new Sampling.Dry(0.8f, 1.75f, random.nextInt(4), window, breakers);
                 Map<Integer, Float> expected = reference.penalties(dry, position, history);
                 Map<Integer, Float> actual =
-                        new DryPenalty(dry, vocabulary::written).at(position, history);
+                        new DryPenalty(dry, vocabulary::pieceWithSpecial)
+                                .penaltiesAt(position, history);
                 assertThat(actual.keySet()).as("round %d", round).isEqualTo(expected.keySet());
                 expected.forEach((token, penalty) ->
                         assertThat(actual.get(token)).isCloseTo(penalty, withinPercentage(0.001)));
@@ -135,7 +137,7 @@ class DryPenaltyTest {
                                     (long) dry.breakers().size());
             IntStream.of(history).limit(position).forEach(token -> calls.accept(sampler, token));
             Candidates candidates = new Candidates(vocabulary.size(), arena);
-            candidates.all();
+            candidates.fillUniform();
             calls.apply(sampler, candidates.array());
             calls.free(sampler);
             MemorySegment data =

@@ -26,10 +26,10 @@ class EmbeddingTest {
                 LlamaModel model = LlamaModel.load(TestModels.old(), TestModels.tiny(), 0)) {
             float[] own;
             BatchInput rows = rows(arena, model.width());
-            try (LlamaStage stage = model.openWhole(OPTIONS)) {
-                rows.wantNormed();
+            try (LlamaStage stage = model.openUnsplit(OPTIONS)) {
+                rows.requestEmbeddings();
                 stage.compute(rows);
-                own = stage.normed(PROMPT.length - 1).toArray(JAVA_FLOAT);
+                own = stage.embedding(PROMPT.length - 1).toArray(JAVA_FLOAT);
                 assertThat(stage.logits(PROMPT.length - 1).byteSize()).isPositive();
             }
             assertThat(own).hasSize(model.width()).isEqualTo(embedding(arena, model, rows));
@@ -62,7 +62,7 @@ class EmbeddingTest {
                             64,
                             1,
                             16);
-            MemorySegment batch = new Batch(shape, shape.head(), arena).of(rows);
+            MemorySegment batch = new Batch(shape, shape.isHead(), arena).fill(rows);
             assertThat(library.abi().decode(library.contexts(), context, batch)).isZero();
             Path file = BundledLibrary.unpack(TestModels.CACHE);
             Symbols symbols = new Symbols(SymbolLookup.libraryLookup(file, arena), "the library");
@@ -73,7 +73,7 @@ class EmbeddingTest {
             return found.reinterpret((long) model.width() * Float.BYTES).toArray(JAVA_FLOAT);
         } finally {
             library.contexts().free(context);
-            model.contextClosed();
+            model.onContextClosed();
         }
     }
 
@@ -81,11 +81,11 @@ class EmbeddingTest {
     void nobodyGetsWhatNobodyAskedFor() throws Exception {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(TestModels.old(), TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(OPTIONS)) {
+                LlamaStage stage = model.openUnsplit(OPTIONS)) {
             stage.compute(rows(arena, model.width()));
-            assertThatThrownBy(() -> stage.normed(PROMPT.length - 1))
+            assertThatThrownBy(() -> stage.embedding(PROMPT.length - 1))
                     .isInstanceOf(IllegalStateException.class);
-            assertThatThrownBy(() -> stage.normed(0)).isInstanceOf(IllegalStateException.class);
+            assertThatThrownBy(() -> stage.embedding(0)).isInstanceOf(IllegalStateException.class);
         }
     }
 }

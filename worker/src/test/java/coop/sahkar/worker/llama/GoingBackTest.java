@@ -88,14 +88,14 @@ class GoingBackTest {
                 LlamaModel model = load(library, Architecture.GPT_OSS);
                 LlamaStage stage = open(model)) {
             feed(stage, new BatchInput(arena, MOST, model.width()), 0, 0, 40);
-            try (OffloadedKv kv = Objects.requireNonNull(stage.park(0, Long.MAX_VALUE))) {
-                ByteBuffer all = kv.piece(0, (int) kv.bytes());
+            try (OffloadedKv kv = Objects.requireNonNull(stage.offload(0, Long.MAX_VALUE))) {
+                ByteBuffer all = kv.read(0, (int) kv.bytes());
                 for (int positions : new int[] {16, 32, 39, 41, 64}) {
-                    assertThat(stage.adopt(positions, List.of(all))).isNull();
+                    assertThat(stage.importKv(positions, List.of(all))).isNull();
                 }
-                assertThat(stage.adopt(40, List.of(all.slice(0, all.limit() - 1)))).isNull();
-                assertThat(stage.adopt(40, List.of(all.slice(8, all.limit() - 8)))).isNull();
-                assertThat(stage.adopt(40, List.of(all, all))).isNull();
+                assertThat(stage.importKv(40, List.of(all.slice(0, all.limit() - 1)))).isNull();
+                assertThat(stage.importKv(40, List.of(all.slice(8, all.limit() - 8)))).isNull();
+                assertThat(stage.importKv(40, List.of(all, all))).isNull();
             }
         }
     }
@@ -112,9 +112,10 @@ class GoingBackTest {
 
     private static int parked(LlamaStage stage, int sequence, int wanted, boolean overALink) {
         if (!stage.recurrent()) {
-            try (OffloadedKv kv = Objects.requireNonNull(stage.park(sequence, Long.MAX_VALUE));
-                    OffloadedKv sent = stage.adopt(MOST, List.of(kv.piece(0, (int) kv.bytes())))) {
-                assertThat(stage.unpark(overALink ? Objects.requireNonNull(sent) : kv, sequence))
+            try (OffloadedKv kv = Objects.requireNonNull(stage.offload(sequence, Long.MAX_VALUE));
+                    OffloadedKv sent =
+                            stage.importKv(MOST, List.of(kv.read(0, (int) kv.bytes())))) {
+                assertThat(stage.restore(overALink ? Objects.requireNonNull(sent) : kv, sequence))
                         .isTrue();
             }
         }
@@ -129,6 +130,6 @@ class GoingBackTest {
     }
 
     private static LlamaStage open(LlamaModel model) throws StageException {
-        return model.openWhole(TestModels.options(SEQUENCES * MOST, SEQUENCES, MOST));
+        return model.openUnsplit(TestModels.options(SEQUENCES * MOST, SEQUENCES, MOST));
     }
 }

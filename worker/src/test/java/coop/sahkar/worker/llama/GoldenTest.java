@@ -31,7 +31,7 @@ class GoldenTest {
         JsonNode golden = JsonMapper.shared().readTree(TestModels.resource("golden.json").toFile());
         assertThat(golden.get("prompts").size()).isEqualTo(12);
         try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(512, 1, 64))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(512, 1, 64))) {
             for (JsonNode prompt : golden.get("prompts")) {
                 String text = prompt.get("prompt").asString();
                 int[] ids = model.vocabulary().tokenize(text, true, true);
@@ -53,7 +53,7 @@ class GoldenTest {
             throws StageException {
         List<Integer> output = new ArrayList<>();
         try (Arena arena = Arena.ofConfined();
-                TokenSampler sampler = stage.sampler(TestModels.greedy())) {
+                TokenSampler sampler = stage.newSampler(TestModels.greedy())) {
             BatchInput rows = new BatchInput(arena, CHUNK, stage.shape().width());
             int row = -1;
             for (int at = 0; at < prompt.length; ) {
@@ -69,7 +69,7 @@ class GoldenTest {
                 int token = sampler.sample(stage.logits(row), position, history);
                 history[position] = token;
                 output.add(token);
-                if (vocabulary.endsGeneration(token)) {
+                if (vocabulary.isEndOfGeneration(token)) {
                     break;
                 }
                 rows.clear();

@@ -7,7 +7,7 @@ import org.junit.jupiter.api.Test;
 class GpuCrashRestartTest {
     @Test
     void theNewProcessHasTheSameArgumentsAndAMark() {
-        assertThat(GpuCrashRestart.again("/usr/bin/java\0-Xmx60m\0\0--data\0my data\0"))
+        assertThat(GpuCrashRestart.restartCommand("/usr/bin/java\0-Xmx60m\0\0--data\0my data\0"))
                 .containsExactly(
                         "/usr/bin/java",
                         "-Dsahkar.cards=failed",
@@ -15,6 +15,6 @@ class GpuCrashRestartTest {
                         "",
                         "--data",
                         "my data");
-        assertThat(GpuCrashRestart.happened()).isFalse();
+        assertThat(GpuCrashRestart.wasRestarted()).isFalse();
     }
 }

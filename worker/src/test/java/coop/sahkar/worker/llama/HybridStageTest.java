@@ -44,7 +44,7 @@ class HybridStageTest {
             throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, file, 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
             BatchInput rows = new BatchInput(arena, ROWS, stage.shape().width());
             feed(stage, rows, 0, 0, 10);
             float[] once = feed(stage, rows, 0, 10, 11);
@@ -62,7 +62,7 @@ class HybridStageTest {
             assertThat(stage.truncate(0, 10)).isZero();
             feed(stage, rows, 0, 0, 10);
             feed(stage, rows, 0, 10, 11);
-            assertThat(stage.park(0, Long.MAX_VALUE)).isNull();
+            assertThat(stage.offload(0, Long.MAX_VALUE)).isNull();
             assertThat(stage.copyPrefix(0, 1, 10)).isFalse();
             assertThat(stage.copyPrefix(0, 1, 11)).isTrue();
             assertSame(feed(stage, rows, 1, 11, 12), feed(stage, rows, 0, 11, 12));
@@ -76,9 +76,9 @@ class HybridStageTest {
         Random random = new Random(7);
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, file, 0);
-                LlamaStage alone = model.openWhole(TestModels.options(MOST, 1, MOST));
+                LlamaStage alone = model.openUnsplit(TestModels.options(MOST, 1, MOST));
                 LlamaStage stage =
-                        model.openWhole(TestModels.options(SEQUENCES * MOST, SEQUENCES, ROWS))) {
+                        model.openUnsplit(TestModels.options(SEQUENCES * MOST, SEQUENCES, ROWS))) {
             BatchInput rows = new BatchInput(arena, MOST, stage.shape().width());
             float[][] right = new float[MOST][];
             for (int at = 0; at < MOST; at++) {

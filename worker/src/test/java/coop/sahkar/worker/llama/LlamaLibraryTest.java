@@ -37,7 +37,7 @@ class LlamaLibraryTest {
         Files.createDirectories(folder.resolve("lib"));
         Files.writeString(release.resolve("libggml.so"), "");
         Files.writeString(release.resolve("libllama.so"), "");
-        assertThat(LlamaLibrary.parts(folder))
+        assertThat(LlamaLibrary.libraryFiles(folder))
                 .containsExactly(release.resolve("libggml.so"), release.resolve("libllama.so"));
     }
 
@@ -60,7 +60,7 @@ class LlamaLibraryTest {
     @Test
     void aCacheThatCannotBeWrittenGetsASentence(@TempDir Path folder) throws IOException {
         Path notAFolder = Files.writeString(folder.resolve("file"), "");
-        assertThatThrownBy(() -> LlamaLibrary.old(notAFolder.resolve("cache")))
+        assertThatThrownBy(() -> LlamaLibrary.legacy(notAFolder.resolve("cache")))
                 .isInstanceOf(StageException.class)
                 .hasMessageContaining("make that folder writable");
     }

@@ -32,7 +32,7 @@ class LlamaLogTest {
             log.append(ERROR, "again and again and again\n");
         }
         assertThat(log.errors()).hasSizeLessThan(700).endsWith("…");
-        log.forgetErrors();
+        log.clearErrors();
         assertThat(log.errors()).isEmpty();
     }
 

@@ -92,7 +92,7 @@ class LlamaModelTest {
     @Test
     void closesOnlyAfterItsStages() throws StageException {
         LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0);
-        LlamaStage stage = model.openWhole(TestModels.options(64, 1, 8));
+        LlamaStage stage = model.openUnsplit(TestModels.options(64, 1, 8));
         assertThatThrownBy(model::close)
                 .isInstanceOf(IllegalStateException.class)
                 .hasMessageContaining("1 open stages");
@@ -111,7 +111,7 @@ class LlamaModelTest {
                     .hasMessageContaining("holds 6 blocks, not the blocks [0, 3) of 6");
             assertThatThrownBy(() -> model.openStage(new Span(2, 8), 6, options))
                     .isInstanceOf(StageException.class);
-            assertThatThrownBy(() -> model.openWhole(TestModels.options(1024, 65, 8)))
+            assertThatThrownBy(() -> model.openUnsplit(TestModels.options(1024, 65, 8)))
                     .isInstanceOf(StageException.class)
                     .hasMessageContaining("at most 64 sequences");
         }

@@ -145,7 +145,7 @@ class LlamaSamplerTest {
                                         .addStopTokens(3)
                                         .setMinTokens(2)
                                         .build())
-                        .from(5);
+                        .startingAt(5);
         try (TokenSampler sampler =
                 new LlamaSampler(
                         library.samplers(),
@@ -232,11 +232,11 @@ class LlamaSamplerTest {
 
     @Test
     void randomnessIsTheOneThatTheProtocolFixes() {
-        assertThat(PositionRandom.unit(0, 0)).isEqualTo(unitBySpecification(0, 0));
-        assertThat(PositionRandom.unit(-7, 123_456)).isEqualTo(unitBySpecification(-7, 123_456));
+        assertThat(PositionRandom.uniform(0, 0)).isEqualTo(unitBySpecification(0, 0));
+        assertThat(PositionRandom.uniform(-7, 123_456)).isEqualTo(unitBySpecification(-7, 123_456));
         double mean =
                 IntStream.range(0, 100_000)
-                        .mapToDouble(p -> PositionRandom.unit(1, p))
+                        .mapToDouble(p -> PositionRandom.uniform(1, p))
                         .average()
                         .orElseThrow();
         assertThat(mean).isCloseTo(0.5, within(0.005));

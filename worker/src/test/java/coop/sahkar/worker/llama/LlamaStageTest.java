@@ -55,7 +55,7 @@ class LlamaStageTest {
     void truncatedPositionsAreForgotten(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 1, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 1, ROWS))) {
             BatchInput rows = rows(arena, stage);
             feed(stage, rows, 0, 0, 10);
             float[] once = feed(stage, rows, 0, 10, 20);
@@ -80,7 +80,7 @@ class LlamaStageTest {
             throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 1, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 1, ROWS))) {
             BatchInput rows = rows(arena, stage);
             float[] wide = feed(stage, rows, 0, 0, ROWS);
             stage.truncate(0, 0);
@@ -107,7 +107,7 @@ class LlamaStageTest {
     void aSharedPrefixIsAsGoodAsAnOwnOne(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(256, 3, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(256, 3, ROWS))) {
             BatchInput rows = rows(arena, stage);
             feed(stage, rows, 0, 0, 30);
             float[] own = feed(stage, rows, 0, 30, 31);
@@ -129,17 +129,17 @@ class LlamaStageTest {
     void aRowThatDoesNotComeLeavesEverythingAsItWas(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
             BatchInput rows = rows(arena, stage);
             feed(stage, rows, 0, 0, 10);
             float[] next = feed(stage, rows, 0, 10, 11);
             stage.truncate(0, 10);
 
-            assertThat(stage.anticipate(0, _ -> false, _ -> {})).isFalse();
-            assertThatThrownBy(() -> stage.anticipate(0, LlamaStageTest::noToken, _ -> {}))
+            assertThat(stage.computeEarly(0, _ -> false, _ -> {})).isFalse();
+            assertThatThrownBy(() -> stage.computeEarly(0, LlamaStageTest::noToken, _ -> {}))
                     .isInstanceOf(StageException.class)
                     .hasMessageContaining("token -1");
-            assertThatThrownBy(() -> stage.anticipate(0, _ -> touches(stage), _ -> {}))
+            assertThatThrownBy(() -> stage.computeEarly(0, _ -> touches(stage), _ -> {}))
                     .isInstanceOf(IllegalStateException.class)
                     .hasMessageContaining("under way");
             assertThat(feed(stage, rows, 0, 10, 11)).isEqualTo(next);
@@ -163,12 +163,12 @@ class LlamaStageTest {
     void whoeverWaitsForARowHoldsNobodyUp(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 1, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 1, ROWS))) {
             float[] alone = feed(stage, rows(arena, stage), 0, 0, 1);
             stage.truncate(0, 0);
             float[][] other = new float[1][];
             boolean computed =
-                    stage.anticipate(
+                    stage.computeEarly(
                             0,
                             row -> {
                                 row.token[0] = token(0);
@@ -185,7 +185,7 @@ class LlamaStageTest {
 
     private static float[] first(LlamaModel model) {
         try (Arena arena = Arena.ofConfined();
-                LlamaStage other = model.openWhole(TestModels.options(128, 1, ROWS))) {
+                LlamaStage other = model.openUnsplit(TestModels.options(128, 1, ROWS))) {
             return feed(other, rows(arena, other), 0, 0, 1);
         } catch (StageException e) {
             throw new CompletionException(e);
@@ -198,7 +198,7 @@ class LlamaStageTest {
     void whatWasParkedComesBackToTheLastBit(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 3, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 3, ROWS))) {
             BatchInput rows = rows(arena, stage);
             feed(stage, rows, 0, 0, 30);
             float[] own = feed(stage, rows, 0, 30, 31);
@@ -207,10 +207,10 @@ class LlamaStageTest {
                 assertThat(parked.positions()).isEqualTo(30);
                 assertThat(feed(stage, rows, 1, 0, 40)).doesNotContain(Float.NaN);
                 stage.truncate(1, 0);
-                assertThat(stage.unpark(parked, 2)).isTrue();
+                assertThat(stage.restore(parked, 2)).isTrue();
                 assertThat(feed(stage, rows, 2, 30, 31)).isEqualTo(own);
                 stage.truncate(2, 20);
-                assertThat(stage.unpark(parked, 0)).isTrue();
+                assertThat(stage.restore(parked, 0)).isTrue();
             }
             assertThat(feed(stage, rows, 0, 30, 31)).containsExactly(own, within(0.01f));
         }
@@ -222,23 +222,23 @@ class LlamaStageTest {
             throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
             BatchInput rows = rows(arena, stage);
             int cells = stage.shape().kvCells();
-            assertThat(stage.park(0, Long.MAX_VALUE)).as("of nothing").isNull();
+            assertThat(stage.offload(0, Long.MAX_VALUE)).as("of nothing").isNull();
             feed(stage, rows, 0, 0, 30);
-            assertThat(stage.park(0, 1000)).as("in too little memory").isNull();
+            assertThat(stage.offload(0, 1000)).as("in too little memory").isNull();
             try (OffloadedKv parked = parked(stage, 0)) {
                 feed(stage, rows, 1, 0, cells);
-                assertThat(stage.unpark(parked, 0)).isFalse();
+                assertThat(stage.restore(parked, 0)).isFalse();
                 stage.truncate(1, cells - 20);
-                assertThat(stage.unpark(parked, 0)).isFalse();
+                assertThat(stage.restore(parked, 0)).isFalse();
                 assertThat(feed(stage, rows, 0, 0, 20)).doesNotContain(Float.NaN);
-                assertThatThrownBy(() -> stage.unpark(parked, 0))
+                assertThatThrownBy(() -> stage.restore(parked, 0))
                         .isInstanceOf(IllegalArgumentException.class);
                 stage.truncate(0, 0);
                 stage.truncate(1, 0);
-                assertThat(stage.unpark(parked, 0)).isTrue();
+                assertThat(stage.restore(parked, 0)).isTrue();
             }
         }
     }
@@ -250,8 +250,8 @@ class LlamaStageTest {
             throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage from = model.openWhole(TestModels.options(128, 2, ROWS));
-                LlamaStage to = model.openWhole(TestModels.options(256, 3, ROWS))) {
+                LlamaStage from = model.openUnsplit(TestModels.options(128, 2, ROWS));
+                LlamaStage to = model.openUnsplit(TestModels.options(256, 3, ROWS))) {
             BatchInput rows = rows(arena, from);
             feed(from, rows, 0, 0, 12);
             feed(from, rows, 1, 0, 30);
@@ -262,8 +262,8 @@ class LlamaStageTest {
             try (OffloadedKv parked = parked(from, 1)) {
                 state = new byte[(int) parked.bytes()];
                 int half = state.length / 2;
-                parked.piece(0, half).get(state, 0, half);
-                parked.piece(half, state.length - half).get(state, half, state.length - half);
+                parked.read(0, half).get(state, 0, half);
+                parked.read(half, state.length - half).get(state, half, state.length - half);
             }
             for (int cut : new int[] {1, 1000, state.length - 1}) {
                 assertRefused(to, 30, Arrays.copyOf(state, cut));
@@ -278,7 +278,7 @@ class LlamaStageTest {
                 assertRefused(to, 30, lie);
             }
             try (OffloadedKv adopted = adopted(to, 30, state)) {
-                assertThat(to.unpark(adopted, 2)).isTrue();
+                assertThat(to.restore(adopted, 2)).isTrue();
             }
             assertThat(feed(to, rows(arena, to), 2, 30, 31)).isEqualTo(own);
         }
@@ -286,20 +286,20 @@ class LlamaStageTest {
 
     /** It is refused before or after llama.cpp has looked at it, and leaves nothing behind. */
     private static void assertRefused(LlamaStage stage, int positions, byte[] state) {
-        try (OffloadedKv adopted = stage.adopt(positions, List.of(ByteBuffer.wrap(state)))) {
-            assertThat(adopted != null && stage.unpark(adopted, 2)).isFalse();
+        try (OffloadedKv adopted = stage.importKv(positions, List.of(ByteBuffer.wrap(state)))) {
+            assertThat(adopted != null && stage.restore(adopted, 2)).isFalse();
         }
-        assertThat(stage.park(2, Long.MAX_VALUE)).isNull();
+        assertThat(stage.offload(2, Long.MAX_VALUE)).isNull();
     }
 
     private static OffloadedKv adopted(LlamaStage stage, int positions, byte[] state) {
         ByteBuffer one = ByteBuffer.wrap(state, 0, 100).slice();
         ByteBuffer two = ByteBuffer.wrap(state, 100, state.length - 100).slice();
-        return Objects.requireNonNull(stage.adopt(positions, List.of(one, two)));
+        return Objects.requireNonNull(stage.importKv(positions, List.of(one, two)));
     }
 
     private static OffloadedKv parked(LlamaStage stage, int sequence) {
-        return Objects.requireNonNull(stage.park(sequence, Long.MAX_VALUE));
+        return Objects.requireNonNull(stage.offload(sequence, Long.MAX_VALUE));
     }
 
     @ParameterizedTest
@@ -307,7 +307,7 @@ class LlamaStageTest {
     void aFullCacheGetsASentenceAndSpoilsNothing(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(ROWS, 2, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(ROWS, 2, ROWS))) {
             BatchInput rows = rows(arena, stage);
             int cells = stage.shape().kvCells();
             feed(stage, rows, 0, 0, cells - 1);
@@ -325,7 +325,7 @@ class LlamaStageTest {
     void aFragmentedCacheTakesALongBatchAllTheSame(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(256, 64, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(256, 64, ROWS))) {
             BatchInput rows = rows(arena, stage);
             int cells = stage.shape().kvCells();
             for (int sequence = 0; sequence < 64; sequence++) {
@@ -344,7 +344,7 @@ class LlamaStageTest {
     void onlyWantedRowsHaveLogits(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
             BatchInput rows = rows(arena, stage);
             rows.add(token(0), 0, 0, false);
             rows.add(token(0), 0, 1, true);
@@ -370,7 +370,7 @@ class LlamaStageTest {
     void wrongRowsAreRefusedBeforeTheLibrarySeesThem(LlamaLibrary library) throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 2, 8))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, 8))) {
             BatchInput rows = rows(arena, stage);
             refused(stage, rows, "a batch of 0 rows");
             rows.add(1536, 0, 0, true);
@@ -411,7 +411,7 @@ class LlamaStageTest {
     void anotherThreadIsRefused() throws StageException {
         try (Arena arena = Arena.ofShared();
                 LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0);
-                LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
             BatchInput rows = rows(arena, stage);
             rows.add(1, 0, 0, true);
             assertThatThrownBy(() -> elsewhere(() -> stage.compute(rows)))
@@ -451,12 +451,12 @@ class LlamaStageTest {
     void afterCloseEverythingThrowsAndNothingCrashes() throws StageException {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0)) {
-            LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS));
+            LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS));
             BatchInput rows = rows(arena, stage);
             rows.add(1, 0, 0, true);
             stage.compute(rows);
             var logits = stage.logits(0);
-            var sampler = stage.sampler(TestModels.greedy());
+            var sampler = stage.newSampler(TestModels.greedy());
             stage.close();
             stage.close();
             assertThatThrownBy(() -> stage.compute(rows)).isInstanceOf(IllegalStateException.class);

@@ -87,10 +87,12 @@ class LlamaVocabularyTest {
             assertThat(vocabulary.tokenize("<|end|>", false, false).length).isGreaterThan(1);
             assertThat(vocabulary.tokenize("", true, false)).containsExactly(BOS);
             assertThat(vocabulary.piece(END_OF_TURN)).isEmpty();
-            assertThat(vocabulary.written(END_OF_TURN)).asString(UTF_8).isEqualTo("<|end|>");
-            assertThat(vocabulary.endsGeneration(END_OF_TURN)).isTrue();
-            assertThat(vocabulary.endsGeneration(END_OF_TEXT)).isTrue();
-            assertThat(vocabulary.endsGeneration(BOS)).isFalse();
+            assertThat(vocabulary.pieceWithSpecial(END_OF_TURN))
+                    .asString(UTF_8)
+                    .isEqualTo("<|end|>");
+            assertThat(vocabulary.isEndOfGeneration(END_OF_TURN)).isTrue();
+            assertThat(vocabulary.isEndOfGeneration(END_OF_TEXT)).isTrue();
+            assertThat(vocabulary.isEndOfGeneration(BOS)).isFalse();
             assertThat(vocabulary.size()).isEqualTo(1536);
         }
     }
@@ -162,7 +164,7 @@ class LlamaVocabularyTest {
             for (int token : new int[] {-1, vocabulary.size(), Integer.MIN_VALUE}) {
                 assertThatThrownBy(() -> vocabulary.piece(token))
                         .isInstanceOf(IndexOutOfBoundsException.class);
-                assertThatThrownBy(() -> vocabulary.endsGeneration(token))
+                assertThatThrownBy(() -> vocabulary.isEndOfGeneration(token))
                         .isInstanceOf(IndexOutOfBoundsException.class);
             }
         }

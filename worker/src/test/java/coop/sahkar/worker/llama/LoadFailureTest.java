@@ -40,7 +40,8 @@ class LoadFailureTest {
             throws IOException, StageException {
         String library = Files.readString(BundledLibrary.unpack(TestModels.CACHE), ISO_8859_1);
         Path release =
-                Files.createDirectories(home.resolve("lib/llama").resolve(BundledRelease.here()));
+                Files.createDirectories(
+                        home.resolve("lib/llama").resolve(BundledRelease.currentPlatform()));
         Files.writeString(
                 release.resolve("libllama.so"),
                 library.replace("libstdc++.so.6", "libabsent.so.6"),
@@ -54,7 +55,8 @@ class LoadFailureTest {
     void theFallbackWarningSaysThatTheBuildHasNoRelease(@TempDir Path home) {
         assertThat(LlamaLibrary.fallbackWarning(home).orElseThrow())
                 .contains(
-                        "this build has no current llama.cpp for " + BundledRelease.here(),
+                        "this build has no current llama.cpp for "
+                                + BundledRelease.currentPlatform(),
                         "--llama");
     }
 

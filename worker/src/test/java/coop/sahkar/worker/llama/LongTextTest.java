@@ -40,18 +40,18 @@ class LongTextTest {
 
     @Test
     void stretchesEndWhereEveryPatternEndsAWord() {
-        assertThat(LongWords.longest("")).isZero();
-        assertThat(LongWords.longest("four word text")).isEqualTo(4);
-        assertThat(LongWords.longest("12345678ab")).isEqualTo(8);
-        assertThat(LongWords.longest("中文，中文。中文")).isEqualTo(3);
-        assertThat(LongWords.longest("don't")).isEqualTo(5);
+        assertThat(LongWords.maxLength("")).isZero();
+        assertThat(LongWords.maxLength("four word text")).isEqualTo(4);
+        assertThat(LongWords.maxLength("12345678ab")).isEqualTo(8);
+        assertThat(LongWords.maxLength("中文，中文。中文")).isEqualTo(3);
+        assertThat(LongWords.maxLength("don't")).isEqualTo(5);
     }
 
     @Test
     void onlyLongStretchesAreCutAndNoCharacterIsHalved() {
-        assertThat(LongWords.cut("", 3)).containsExactly("");
-        assertThat(LongWords.cut("one two", 3)).containsExactly("one two");
-        assertThat(LongWords.cut("a bcdefgh i", 3)).containsExactly("a bcd", "efg", "h i");
-        assertThat(LongWords.cut("🤝🤝🤝", 3)).containsExactly("🤝", "🤝", "🤝");
+        assertThat(LongWords.split("", 3)).containsExactly("");
+        assertThat(LongWords.split("one two", 3)).containsExactly("one two");
+        assertThat(LongWords.split("a bcdefgh i", 3)).containsExactly("a bcd", "efg", "h i");
+        assertThat(LongWords.split("🤝🤝🤝", 3)).containsExactly("🤝", "🤝", "🤝");
     }
 }

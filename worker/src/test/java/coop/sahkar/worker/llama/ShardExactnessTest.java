@@ -173,7 +173,7 @@ class ShardExactnessTest {
                 try (Chain chain = Chain.of(arena, library, shards, manifest)) {
                     assertThat(chain.stages())
                             .allMatch(stage ->
-                                    stage.anticipates()
+                                    stage.supportsEarlyStart()
                                             == (readsTokensOnce(random, grains)
                                                     && !stage.recurrent()));
                     assertSameBits(chain.run(random.vocabulary(), true), whole, stages);
@@ -326,7 +326,7 @@ class ShardExactnessTest {
         int known = random.context();
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, path, 0);
-                LlamaStage stage = model.openWhole(TestModels.options(2 * known, 1, known))) {
+                LlamaStage stage = model.openUnsplit(TestModels.options(2 * known, 1, known))) {
             BatchInput rows = new BatchInput(arena, known, random.width());
             for (int position = 0; position < known; position++) {
                 rows.add(3, position, 0, false);
@@ -356,7 +356,7 @@ class ShardExactnessTest {
     }
 
     private static List<Span> spans(ModelManifest manifest, int stages) {
-        int grain = manifest.grain();
+        int grain = manifest.granularity();
         int grains = grains(manifest);
         List<Span> spans = new ArrayList<>();
         for (int stage = 0; stage < stages; stage++) {
@@ -370,7 +370,7 @@ class ShardExactnessTest {
 
     /** How many spans the model may be cut into at most. */
     private static int grains(ModelManifest manifest) {
-        return manifest.blockCount() / manifest.grain();
+        return manifest.blockCount() / manifest.granularity();
     }
 
     private List<Path> cut(GgufFile file, ModelManifest manifest, int stages) throws Exception {
@@ -440,11 +440,11 @@ class ShardExactnessTest {
             for (int i = 0; i < stages.size(); i++) {
                 LlamaStage stage = stages.get(i);
                 @Nullable LlamaStage before = i == 0 ? null : stages.get(i - 1);
-                if (ahead && stage.anticipates()) {
+                if (ahead && stage.supportsEarlyStart()) {
                     boolean[] made = new boolean[1];
-                    assertThat(stage.anticipate(0, _ -> false, _ -> {})).isFalse();
+                    assertThat(stage.computeEarly(0, _ -> false, _ -> {})).isFalse();
                     assertThat(
-                                    stage.anticipate(
+                                    stage.computeEarly(
                                             0,
                                             row -> fill(row, position, vocabulary, before),
                                             _ -> made[0] = true))
@@ -483,7 +483,7 @@ class ShardExactnessTest {
             int token = token(position, sequence, vocabulary);
             for (BatchInput one : rows) {
                 one.add(token, position, sequence, true);
-                one.wantNormed();
+                one.requestEmbeddings();
             }
         }
 
@@ -503,7 +503,7 @@ class ShardExactnessTest {
                 float[] one = stages.getLast().logits(row).toArray(ValueLayout.JAVA_FLOAT);
                 assertThat(one).doesNotContain(Float.NaN);
                 logits.add(one);
-                logits.add(stages.getLast().normed(row).toArray(ValueLayout.JAVA_FLOAT));
+                logits.add(stages.getLast().embedding(row).toArray(ValueLayout.JAVA_FLOAT));
             }
         }
 

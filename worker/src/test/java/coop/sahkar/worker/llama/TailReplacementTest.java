@@ -115,7 +115,7 @@ class TailReplacementTest {
         assertThat(generate(parameters, List.of(), drafter, NEVER).tokens)
                 .as("with draft tokens")
                 .isEqualTo(expected);
-        assertThat(drafter.right()).isPositive();
+        assertThat(drafter.acceptedTotal()).isPositive();
     }
 
     private RecordingSink generate(
@@ -125,7 +125,7 @@ class TailReplacementTest {
                 SamplingMessage.newBuilder().setSeed(11).setMinTokens(TOKENS);
         TextFormat.merge(parameters, wire);
         IntStream.range(0, vocabulary().size())
-                .filter(vocabulary()::endsGeneration)
+                .filter(vocabulary()::isEndOfGeneration)
                 .forEach(wire::addStopTokens);
         RecordingSink sink = new RecordingSink();
         Map<RouteStage, SteppedEngine> engines = new LinkedHashMap<>();
@@ -152,7 +152,7 @@ class TailReplacementTest {
                                     new GenerationStart(
                                             ticket(1, TAIL),
                                             SamplingAdapter.fromWire(wire.build())
-                                                    .from(prompt().length),
+                                                    .startingAt(prompt().length),
                                             prompt(),
                                             ints(committed),
                                             committed.size(),
@@ -165,11 +165,11 @@ class TailReplacementTest {
                     .isTrue();
             for (int step = 0; step < MAX_STEPS && !sink.over(); step++) {
                 if (sink.tokens.size() >= loseTailAfter && engines.remove(TAIL) != null) {
-                    head.peerLost(TAIL.workerId(), "killed by the test");
+                    head.onPeerLost(TAIL.workerId(), "killed by the test");
                 }
                 nowNanos += STEP_NANOS;
                 engines.values().stream()
-                        .filter(SteppedEngine::take)
+                        .filter(SteppedEngine::processMailbox)
                         .forEach(engine -> engine.compute(0));
             }
         } finally {

@@ -57,7 +57,7 @@ final class TestModels {
     private static List<LlamaLibrary> loadAll() {
         try {
             List<LlamaLibrary> all = new ArrayList<>();
-            all.add(LlamaLibrary.old(CACHE));
+            all.add(LlamaLibrary.legacy(CACHE));
             @Nullable Path directory = release();
             if (directory == null) {
                 System.err.println(
@@ -76,7 +76,7 @@ final class TestModels {
     /** The one that is named, else the one that the build brings along, if it could. */
     private static @Nullable Path release() {
         String named = System.getProperty(FOLDER, System.getenv(FOLDER.replace('.', '_')));
-        Path brought = NATIVES.resolve(BundledRelease.here());
+        Path brought = NATIVES.resolve(BundledRelease.currentPlatform());
         if (named != null) {
             return Path.of(named);
         }

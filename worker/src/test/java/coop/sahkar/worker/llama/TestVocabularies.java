@@ -73,7 +73,7 @@ public final class TestVocabularies {
         return keys(tokens, control, userDefined)
                 .text("tokenizer.ggml.model", "gpt2")
                 .text("tokenizer.ggml.pre", preTokenizer)
-                .sequence("tokenizer.ggml.merges", ValueType.STRING, List.of(merge))
+                .array("tokenizer.ggml.merges", ValueType.STRING, List.of(merge))
                 .build();
     }
 
@@ -107,8 +107,8 @@ public final class TestVocabularies {
             types.add(new MetadataValue.IntValue(ValueType.I32, type));
         });
         return new MetadataBuilder()
-                .sequence("tokenizer.ggml.tokens", ValueType.STRING, texts)
-                .sequence("tokenizer.ggml.token_type", ValueType.I32, types)
+                .array("tokenizer.ggml.tokens", ValueType.STRING, texts)
+                .array("tokenizer.ggml.token_type", ValueType.I32, types)
                 .u32("tokenizer.ggml.bos_token_id", bos)
                 .u32("tokenizer.ggml.eos_token_id", bos + 1L)
                 .flag("tokenizer.ggml.add_bos_token", true);
@@ -126,7 +126,7 @@ public final class TestVocabularies {
                         .f32("llama.attention.layer_norm_rms_epsilon", 1e-5)
                         .copy(tokenizer, key -> key.startsWith("tokenizer."))
                         .build();
-        long size = keys.sequence("tokenizer.ggml.tokens").orElseThrow().items().size();
+        long size = keys.array("tokenizer.ggml.tokens").orElseThrow().items().size();
         List<GgufLayout.TensorSpec> slots =
                 new ArrayList<>(List.of(slot("token_embd", WIDTH, size)));
         for (String norm : List.of("output_norm", "blk.0.attn_norm", "blk.0.ffn_norm")) {

@@ -62,7 +62,7 @@ class TokenGrammarTest {
                 library.samplers(),
                 new Candidates(vocabulary.size(), arena),
                 vocabulary.handle(),
-                vocabulary::written,
+                vocabulary::pieceWithSpecial,
                 sampling);
     }
 
@@ -216,12 +216,12 @@ class TokenGrammarTest {
         System.arraycopy(tokens, 0, history, PROMPT, tokens.length);
         MemorySegment logits = noise(vocabulary.size(), 1);
         for (int token = 0; token < vocabulary.size(); token++) {
-            if (vocabulary.endsGeneration(token)) {
+            if (vocabulary.isEndOfGeneration(token)) {
                 logits.setAtIndex(ValueLayout.JAVA_FLOAT, token, 1e6f);
             }
         }
         try (TokenSampler sampler = sampler(library, model, sampling)) {
-            return vocabulary.endsGeneration(sampler.sample(logits, history.length, history));
+            return vocabulary.isEndOfGeneration(sampler.sample(logits, history.length, history));
         }
     }
 
@@ -241,7 +241,7 @@ class TokenGrammarTest {
                 MemorySegment logits = noise(vocabulary.size(), position * 31L + sampling.seed());
                 int token = one.sample(logits, position, history);
                 assertThat(other.sample(logits, position, history)).isEqualTo(token);
-                if (vocabulary.endsGeneration(token)) {
+                if (vocabulary.isEndOfGeneration(token)) {
                     return text.toString(StandardCharsets.UTF_8);
                 }
                 text.writeBytes(vocabulary.piece(token));

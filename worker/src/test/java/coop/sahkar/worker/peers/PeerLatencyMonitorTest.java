@@ -33,7 +33,7 @@ class PeerLatencyMonitorTest {
         try (ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
                 PeerLatencyMonitor meter =
                         new PeerLatencyMonitor(told::put, Transport.OPEN, time)) {
-            meter.wanted("c", List.of(there, other, wrong), OFTEN_MILLIS);
+            meter.setPeers("c", List.of(there, other, wrong), OFTEN_MILLIS);
             time.awaitScheduled(1);
             // A peer is unreachable after three failed rounds.
 

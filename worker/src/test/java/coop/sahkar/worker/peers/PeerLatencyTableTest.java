@@ -15,9 +15,9 @@ class PeerLatencyTableTest {
 
     @Test
     void halvesTripsAndTellsEachCoordinatorWhatItAsked() {
-        book.wanted("c1", List.of(A));
-        book.wanted("c2", List.of(A, B));
-        assertThat(book.all()).containsExactly(A, B);
+        book.setPeers("c1", List.of(A));
+        book.setPeers("c2", List.of(A, B));
+        assertThat(book.allPeers()).containsExactly(A, B);
         trip(A, 800);
         trip(B, 50);
         assertThat(book.latencies("c1")).isEqualTo(Map.of("a", 400));
@@ -27,7 +27,7 @@ class PeerLatencyTableTest {
 
     @Test
     void believesShorterTripsQuicklyAndLongerOnesSlowly() {
-        book.wanted("c", List.of(A));
+        book.setPeers("c", List.of(A));
         trip(A, 2_000);
         trip(A, 1_000);
         assertThat(book.latencies("c")).containsEntry("a", 750);
@@ -37,12 +37,12 @@ class PeerLatencyTableTest {
 
     @Test
     void thriceWithoutAnAnswerIsUnreachableUntilItAnswers() {
-        book.wanted("c", List.of(A));
+        book.setPeers("c", List.of(A));
         trip(A, 800);
-        book.measured(A, OptionalLong.empty());
-        book.measured(A, OptionalLong.empty());
+        book.record(A, OptionalLong.empty());
+        book.record(A, OptionalLong.empty());
         assertThat(book.latencies("c")).containsEntry("a", 400);
-        book.measured(A, OptionalLong.empty());
+        book.record(A, OptionalLong.empty());
         assertThat(book.latencies("c")).containsEntry("a", PeerLatencyTable.UNREACHABLE);
         trip(A, 800);
         assertThat(book.latencies("c")).containsEntry("a", 400);
@@ -50,12 +50,12 @@ class PeerLatencyTableTest {
 
     @Test
     void forgetsWhatNobodyWantsAndWhatMoved() {
-        book.wanted("c", List.of(A, B));
+        book.setPeers("c", List.of(A, B));
         trip(A, 800);
         trip(B, 800);
-        book.wanted("c", List.of(new PingTarget("a", "a:2")));
+        book.setPeers("c", List.of(new PingTarget("a", "a:2")));
         assertThat(book.latencies("c")).isEmpty();
-        book.wanted("c", List.of(B));
+        book.setPeers("c", List.of(B));
         assertThat(book.latencies("c")).as("measured anew").isEmpty();
     }
 
@@ -66,12 +66,12 @@ class PeerLatencyTableTest {
             for (int i = 0; i < 32; i++) {
                 peers.add(new PingTarget("w" + c + "-" + i, "h:1"));
             }
-            book.wanted("c" + c, peers);
+            book.setPeers("c" + c, peers);
         }
-        assertThat(book.all()).hasSize(PeerLatencyTable.MAX_PEERS);
+        assertThat(book.allPeers()).hasSize(PeerLatencyTable.MAX_PEERS);
     }
 
     private void trip(PingTarget peer, long micros) {
-        book.measured(peer, OptionalLong.of(micros * 1_000));
+        book.record(peer, OptionalLong.of(micros * 1_000));
     }
 }

@@ -71,13 +71,13 @@ class ClockJumpTest {
         directory.admitHead(ticket(1));
         SignedTicket before = ticket(2);
         set.addAndGet(jump);
-        directory.sweep();
+        directory.closeIdleSessions();
         assertThat(directory.sessionCount()).isEqualTo(1);
         assertThat(directory.admitHead(before)).isInstanceOf(SessionDirectory.Admitted.class);
 
         SignedTicket late = ticket(3); // by a coordinator whose clock was set too
         pass(RingOptions.defaults("w").sessionIdleMillis() + 1);
-        directory.sweep();
+        directory.closeIdleSessions();
         assertThat(directory.sessionCount()).isZero();
         assertThat(inbox.of(StageMessage.Close.class)).hasSize(2);
         set.addAndGet(-jump);

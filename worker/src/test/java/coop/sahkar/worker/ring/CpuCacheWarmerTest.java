@@ -15,14 +15,14 @@ class CpuCacheWarmerTest {
     void itIsPreparedElsewhereOnceAndThenGoneThrough() {
         CpuCacheWarmer path = new CpuCacheWarmer(later::add, () -> 0);
 
-        assertThat(path.pass()).isZero();
-        assertThat(path.pass()).isZero();
+        assertThat(path.warm()).isZero();
+        assertThat(path.warm()).isZero();
         assertThat(later).hasSize(1);
         later.remove().run();
 
-        int first = path.pass();
+        int first = path.warm();
         assertThat(first).isPositive();
-        assertThat(path.pass()).isEqualTo(2 * first - 1);
+        assertThat(path.warm()).isEqualTo(2 * first - 1);
     }
 
     @Test
@@ -34,7 +34,7 @@ class CpuCacheWarmerTest {
                         },
                         () -> 0);
 
-        assertThat(path.pass()).isZero();
-        assertThat(path.pass()).isZero();
+        assertThat(path.warm()).isZero();
+        assertThat(path.warm()).isZero();
     }
 }

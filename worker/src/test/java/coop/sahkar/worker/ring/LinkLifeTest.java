@@ -41,7 +41,7 @@ final class LinkLifeTest {
 
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
     private final Duration dialTimeout =
-            Duration.ofMillis(time.stretch(DEFAULTS.dialTimeoutMillis()));
+            Duration.ofMillis(time.stretch(DEFAULTS.connectTimeoutMillis()));
     private final Duration maxSilence =
             Duration.ofMillis(
                     time.stretch(
@@ -125,7 +125,7 @@ final class LinkLifeTest {
 
     @Test
     void anIdleLinkOutlivesDiallingsAndSilencesTimeOuts() throws Exception {
-        try (Pool pool = new Pool(2, id -> options(id, DEFAULTS.dialTimeoutMillis()), time)) {
+        try (Pool pool = new Pool(2, id -> options(id, DEFAULTS.connectTimeoutMillis()), time)) {
             SealedTicket ticket = pool.ticket(1, 1);
             open(pool, ticket);
             await().until(() -> pool.worker(1).inbox.messages.size() == 1);
@@ -197,7 +197,7 @@ final class LinkLifeTest {
             links.send(quietStage(quiet), new StageMessage.Close(new SessionId(1, 1), 1));
             try (Socket accepted = quiet.accept()) {
                 welcome(accepted);
-                await().until(() -> !links.backedUp(quietStage(quiet)));
+                await().until(() -> !links.isCongested(quietStage(quiet)));
                 assertLostAfterMaxSilence(pool.worker(0));
             }
         }
@@ -226,12 +226,12 @@ final class LinkLifeTest {
                 ServerSocket peer = listen()) {
             RouteStage stage = quietStage(peer);
             Links links = pool.worker(0).ring.links();
-            assertThat(links.backedUp(stage)).isFalse();
+            assertThat(links.isCongested(stage)).isFalse();
             links.send(stage, new StageMessage.Close(new SessionId(1, 1), 1));
-            assertThat(links.backedUp(stage)).isTrue();
+            assertThat(links.isCongested(stage)).isTrue();
             try (Socket accepted = peer.accept()) {
                 welcome(accepted);
-                await().until(() -> !links.backedUp(stage));
+                await().until(() -> !links.isCongested(stage));
             }
         }
     }
@@ -293,7 +293,7 @@ final class LinkLifeTest {
             await().pollInSameThread().until(() -> reader.ring.links().poll(reader.inbox));
             assertThat(reader.inbox.deliverers.getLast()).isEqualTo(Thread.currentThread());
             reader.inbox.attentive = false;
-            reader.ring.links().rest(reader.inbox);
+            reader.ring.links().stopPolling(reader.inbox);
             sendOne(pool, ticket, 2);
             await().until(() -> positions(reader.inbox).equals(List.of(0, 1, 2)));
             assertThat(reader.inbox.deliverers.getLast().getName()).startsWith("ring-network");
@@ -318,7 +318,7 @@ final class LinkLifeTest {
                     reader.ring.links().poll(reader.inbox);
                 }
                 reader.inbox.attentive = false;
-                reader.ring.links().rest(reader.inbox);
+                reader.ring.links().stopPolling(reader.inbox);
             }
             await().until(() -> reader.inbox.messages.size() == all + 1);
             assertThat(positions(reader.inbox)).isEqualTo(sentPositions);

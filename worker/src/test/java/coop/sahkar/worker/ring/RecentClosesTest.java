@@ -15,18 +15,20 @@ class RecentClosesTest {
 
     @Test
     void whatWasSaidIsDueOnEveryLinkUntilThePeerHasEndedItByItself() {
-        owed.said(close(1), 0);
-        owed.said(close(2), 5);
-        assertThat(owed.due(10)).containsExactly(close(1), close(2));
-        assertThat(owed.due(RingOptions.OWED_CLOSE_NANOS)).containsExactly(close(2));
-        assertThat(owed.due(RingOptions.OWED_CLOSE_NANOS + 5)).isEmpty();
+        owed.add(close(1), 0);
+        owed.add(close(2), 5);
+        assertThat(owed.toResend(10)).containsExactly(close(1), close(2));
+        assertThat(owed.toResend(RingOptions.PENDING_CLOSE_TTL_NANOS)).containsExactly(close(2));
+        assertThat(owed.toResend(RingOptions.PENDING_CLOSE_TTL_NANOS + 5)).isEmpty();
     }
 
     @Test
     void theOldestAreForgottenFirst() {
-        for (int i = 0; i <= RingOptions.MAX_OWED_CLOSES; i++) {
-            owed.said(close(i), i);
+        for (int i = 0; i <= RingOptions.MAX_PENDING_CLOSES; i++) {
+            owed.add(close(i), i);
         }
-        assertThat(owed.due(1_000)).hasSize(RingOptions.MAX_OWED_CLOSES).startsWith(close(1));
+        assertThat(owed.toResend(1_000))
+                .hasSize(RingOptions.MAX_PENDING_CLOSES)
+                .startsWith(close(1));
     }
 }

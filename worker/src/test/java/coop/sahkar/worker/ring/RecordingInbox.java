@@ -23,12 +23,12 @@ final class RecordingInbox implements StageInbox {
     }
 
     @Override
-    public boolean attentive() {
+    public boolean isPolling() {
         return attentive;
     }
 
     @Override
-    public void peerLost(String workerId, String reason) {
+    public void onPeerLost(String workerId, String reason) {
         lost.add(workerId + ": " + reason);
     }
 

@@ -69,7 +69,7 @@ final class RingTest {
             assertThat(frame.tokens()).containsExactly(0, 1, 2);
             assertThat(frame.computedMicros()).isEqualTo(Pool.COMPUTED_MICROS);
             assertThat(frame.drafts()).isEqualTo(Math.min(frame.tokens().length - 1, 2));
-            assertThat(frame.cameTrue()).containsExactly(5, 3);
+            assertThat(frame.acceptedDrafts()).containsExactly(5, 3);
             head.send(middle, new StageMessage.Close(id, 1));
             await().until(() -> middle.ring.directory().sessionCount() == 0);
             assertThat(head.ring.directory().sessionCount()).isZero();
@@ -92,8 +92,9 @@ final class RingTest {
             leaver.send(heir, open);
             await().until(() -> heir.inbox.messages.size() == 1);
             StageMessage.Open opened = heir.inbox.of(StageMessage.Open.class).getFirst();
-            assertThat(Objects.requireNonNull(opened.before()).ticket().epoch()).isEqualTo(1);
-            assertThat(opened.keep()).isEqualTo(keep);
+            assertThat(Objects.requireNonNull(opened.previousTicket()).ticket().epoch())
+                    .isEqualTo(1);
+            assertThat(opened.cachedPrefix()).isEqualTo(keep);
             var wanted = new StageMessage.KvRequest("w0", ticket, 1, 1, 20, "kind", 4096);
             heir.send(leaver, wanted);
             await().until(() -> heir.inbox.messages.size() == 2);
@@ -113,7 +114,7 @@ final class RingTest {
             await().until(() -> heir.inbox.messages.size() == 3);
             StageMessage.KvChunk part = heir.inbox.of(StageMessage.KvChunk.class).getLast();
             assertThat(part.workerId()).as("who sent it, not whom it names").isEqualTo("w0");
-            assertThat(part.part()).isEqualTo(piece);
+            assertThat(part.data()).isEqualTo(piece);
             assertThat(part.tokens()).containsExactly(5, 6);
             assertThat(part.offset()).isEqualTo(4);
         }
@@ -228,8 +229,8 @@ final class RingTest {
         try (Pool pool = new Pool(2)) {
             Pool.Worker head = pool.worker(0);
             Pool.Worker tail = pool.worker(1);
-            head.ring.dialAhead("w1", tail.stage.endpoint());
-            head.ring.dialAhead("w1", tail.stage.endpoint());
+            head.ring.preconnect("w1", tail.stage.endpoint());
+            head.ring.preconnect("w1", tail.stage.endpoint());
             head.send(tail, new StageMessage.Open(pool.ticket(1, 1), 1, Pool.GREEDY));
             await().until(() -> tail.inbox.messages.size() == 1);
             assertThat(tail.ring.counters().brokenLinks()).as("second links of w0").isZero();
@@ -243,7 +244,7 @@ final class RingTest {
             String endpoint = "127.0.0.1:" + refusing.port();
             RouteStage dead = new RouteStage("dead", endpoint, new Span(2, 4));
             Pool.Worker worker = pool.worker(0);
-            worker.ring.dialAhead(dead.workerId(), endpoint);
+            worker.ring.preconnect(dead.workerId(), endpoint);
             await().until(() -> worker.ring.counters().brokenLinks() == 1);
             assertThat(worker.inbox.lost).isEmpty();
             worker.ring.links().send(dead, new StageMessage.Close(new SessionId(1, 1), 1));

@@ -24,11 +24,11 @@ class RingWarmupTest {
 
     @Test
     void aStandingRehearsalGoesOnFromAnswerToAnswer() throws GeneralSecurityException {
-        RingWarmup standing = RingWarmup.standing(() -> 0);
+        RingWarmup standing = RingWarmup.onDemand(() -> 0);
 
         int tokens = 0;
         for (int i = 1; i <= 9_000; i++) {
-            int now = standing.token();
+            int now = standing.generateToken();
             assertThat(now).isEqualTo(tokens + 1);
             tokens = now;
         }

@@ -49,7 +49,7 @@ final class FakeSource implements Source {
                 throw new SourceException(SourceException.Kind.UNAVAILABLE, "it is down");
             }
             if (lacking.contains(piece.name())) {
-                throw new SourceException(SourceException.Kind.LACKS_PIECE, "it lacks it");
+                throw new SourceException(SourceException.Kind.MISSING_PIECE, "it lacks it");
             }
             give(piece, from, sink, cancellation);
         } finally {
@@ -60,7 +60,7 @@ final class FakeSource implements Source {
     private void give(Piece piece, long from, Sink sink, Cancellation cancellation)
             throws SourceException, IOException {
         for (long at = from; at < piece.bytes(); at += STEP_BYTES) {
-            cancellation.check();
+            cancellation.throwIfCancelled();
             if (at - from >= breaksAfter) {
                 throw new SourceException(SourceException.Kind.UNAVAILABLE, "it broke off");
             }

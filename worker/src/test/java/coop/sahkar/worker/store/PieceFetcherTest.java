@@ -116,7 +116,7 @@ class PieceFetcherTest {
             for (long at = range[0]; at < range[1] && !waitUntilOver(20); at++) {
                 body.write(file.bytes(), (int) at, 1);
                 body.flush();
-                time.park(time.stretch(QUICK.judgeAfterMillis()) / 4, TimeUnit.MILLISECONDS);
+                time.park(time.stretch(QUICK.speedCheckAfterMillis()) / 4, TimeUnit.MILLISECONDS);
             }
         }
     }
@@ -142,7 +142,7 @@ class PieceFetcherTest {
                                 KEY,
                                 file.layout(),
                                 fetcher,
-                                FetchProgress.SILENT,
+                                FetchProgress.NONE,
                                 new Cancellation())) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
@@ -200,7 +200,7 @@ class PieceFetcherTest {
         bad.lies = true;
         fetch(bad, good);
         assertThat(good.given).hasValue(file.layout().pieceBytes());
-        assertThat(bad.reads.get()).isLessThanOrEqualTo(QUICK.parallel());
+        assertThat(bad.reads.get()).isLessThanOrEqualTo(QUICK.parallelism());
     }
 
     @Test
@@ -225,7 +225,9 @@ class PieceFetcherTest {
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("bad: it is down");
         assertThat(bad.reads.get())
-                .isBetween(QUICK.failuresPerSource(), QUICK.failuresPerSource() * QUICK.parallel());
+                .isBetween(
+                        QUICK.maxFailuresPerSource(),
+                        QUICK.maxFailuresPerSource() * QUICK.parallelism());
     }
 
     @Test
@@ -240,11 +242,11 @@ class PieceFetcherTest {
     void neverGivesTheSinkMoreThanWasAskedFor() {
         ChunkQueue queue = new ChunkQueue();
         for (int i = 0; i < 100; i++) {
-            queue.bytes(ByteBuffer.allocate(1));
+            queue.add(ByteBuffer.allocate(1));
         }
         assertThatThrownBy(() ->
                         new Download(queue, () -> {}, 100, time)
-                                .pump(1000, _ -> true, new Cancellation()))
+                                .transfer(1000, _ -> true, new Cancellation()))
                 .isInstanceOf(SourceException.class)
                 .hasMessageContaining("more than it was asked for");
     }
@@ -256,12 +258,12 @@ class PieceFetcherTest {
             Semaphore requests = new Semaphore(0);
             Download download = new Download(queue, requests::release, 1_000, clock);
             FutureTask<Boolean> pump =
-                    new FutureTask<>(() -> download.pump(2, _ -> true, new Cancellation()));
+                    new FutureTask<>(() -> download.transfer(2, _ -> true, new Cancellation()));
             Thread reader = Thread.ofPlatform().daemon().start(pump);
             await().until(() -> reader.getState() == Thread.State.TIMED_WAITING);
 
             clock.advance(Duration.ofMillis(clock.stretch(1_000) - 1));
-            queue.bytes(ByteBuffer.allocate(1));
+            queue.add(ByteBuffer.allocate(1));
             assertThat(requests.tryAcquire(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
             await().until(() -> reader.getState() == Thread.State.TIMED_WAITING);
             clock.advance(Duration.ofMillis(clock.stretch(1_000)));

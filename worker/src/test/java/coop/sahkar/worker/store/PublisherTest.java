@@ -160,7 +160,7 @@ class PublisherTest {
                                 manifest,
                                 span,
                                 publication.sources(),
-                                FetchProgress.SILENT,
+                                FetchProgress.NONE,
                                 new Cancellation())) {
                     Path expected = directory.resolve("expected.gguf");
                     ShardAssembler.assemble(
@@ -207,12 +207,7 @@ class PublisherTest {
     private StoredFile obtain(TensorStore files, ModelManifest manifest, List<String> sources)
             throws Exception {
         return new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN, time)
-                .obtain(
-                        manifest,
-                        new Span(0, 2),
-                        sources,
-                        FetchProgress.SILENT,
-                        new Cancellation());
+                .obtain(manifest, new Span(0, 2), sources, FetchProgress.NONE, new Cancellation());
     }
 
     @Test

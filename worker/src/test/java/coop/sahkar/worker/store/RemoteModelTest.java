@@ -196,7 +196,7 @@ class RemoteModelTest {
     private Source source(String name) throws Exception {
         WebClient web = WebClient.of(hub.environment(), TestDefaults.HANG);
         HubModel found = new HubClient(web, time).find(HubName.of(name, "").orElseThrow());
-        String address = found.addresses().getFirst().toString();
+        String address = found.urls().getFirst().toString();
         int stallMillis = FetchPolicy.DEFAULT.stallMillis();
         return new HttpSource(address, List.of(found.bytes()), web, stallMillis, time);
     }
@@ -264,11 +264,7 @@ class RemoteModelTest {
                         ProgressListener.NONE);
                 try (StoredFile stored =
                         store.obtain(
-                                manifest,
-                                span,
-                                sources,
-                                FetchProgress.SILENT,
-                                new Cancellation())) {
+                                manifest, span, sources, FetchProgress.NONE, new Cancellation())) {
                     assertThat(Files.mismatch(stored.path(), expected)).isEqualTo(-1);
                 }
             }

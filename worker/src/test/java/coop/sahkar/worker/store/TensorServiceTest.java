@@ -199,7 +199,7 @@ class TensorServiceTest {
                                 key,
                                 file.layout(),
                                 fetcher,
-                                FetchProgress.SILENT,
+                                FetchProgress.NONE,
                                 new Cancellation())) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
@@ -226,7 +226,7 @@ class TensorServiceTest {
                                     StoredKey.keyValues(Pieces.MODEL),
                                     file.layout(),
                                     fetcher,
-                                    FetchProgress.SILENT,
+                                    FetchProgress.NONE,
                                     new Cancellation()))
                     .isInstanceOf(StoreException.class)
                     .hasMessageContaining(address);

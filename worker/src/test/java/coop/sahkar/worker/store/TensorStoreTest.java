@@ -37,7 +37,7 @@ class TensorStoreTest {
             throws Exception {
         PieceFetcher fetcher =
                 new PieceFetcher(key.modelId(), List.of(sources), QUICK, TestDefaults.TIME);
-        return store.obtain(key, layout, fetcher, FetchProgress.SILENT, new Cancellation());
+        return store.obtain(key, layout, fetcher, FetchProgress.NONE, new Cancellation());
     }
 
     private List<String> stored() throws IOException {
@@ -73,7 +73,7 @@ class TensorStoreTest {
                                         KEY,
                                         file.layout(),
                                         fetcher,
-                                        FetchProgress.SILENT,
+                                        FetchProgress.NONE,
                                         cancellation))
                 .isInstanceOf(CancellationException.class);
         assertThat(stored()).noneMatch(name -> name.endsWith(".gguf"));
@@ -98,11 +98,11 @@ class TensorStoreTest {
                                         KEY,
                                         file.layout(),
                                         fetcher,
-                                        FetchProgress.SILENT,
+                                        FetchProgress.NONE,
                                         cancellation))
                 .isInstanceOf(CancellationException.class);
         source.tripAt = Long.MAX_VALUE;
-        Path partial = directory.resolve(Pieces.MODEL).resolve(KEY.label() + ".partial");
+        Path partial = directory.resolve(Pieces.MODEL).resolve(KEY.fileName() + ".partial");
         // Which pieces were there when it ended is a matter of threads.
         for (ShardLayout.PlacedPiece piece : file.layout().pieces()) {
             if (piece.piece().bytes() > 3) {
@@ -239,12 +239,12 @@ class TensorStoreTest {
         StoredFile last = obtain(store);
         last.close();
         Span span = KEY.shard().orElseThrow().span();
-        store.lastCopies(List.of(new ShardKey(Pieces.MODEL, span)));
+        store.setLastCopies(List.of(new ShardKey(Pieces.MODEL, span)));
         StoredKey second = StoredKey.shard(Pieces.MODEL, new Span(4, 6));
         assertThatThrownBy(() -> obtain(store, second, file.layout(), source))
                 .hasMessageContaining("lies nowhere else");
         assertThat(last.path()).exists();
-        store.lastCopies(List.of());
+        store.setLastCopies(List.of());
         obtain(store, second, file.layout(), source).close();
         assertThat(last.path()).doesNotExist();
     }
@@ -252,9 +252,9 @@ class TensorStoreTest {
     @Test
     void tellsOfItsRoomRoughlyAndNeverOfMoreThanThereIs() throws Exception {
         long lent = 1_000_000;
-        assertThat(TensorStore.open(directory, lent, TestDefaults.TIME).roomBytes())
+        assertThat(TensorStore.open(directory, lent, TestDefaults.TIME).capacityBytes())
                 .isBetween(lent - lent / 8, lent);
-        assertThat(TensorStore.open(directory, 1, TestDefaults.TIME).roomBytes()).isPositive();
+        assertThat(TensorStore.open(directory, 1, TestDefaults.TIME).capacityBytes()).isPositive();
     }
 
     @Test

@@ -113,9 +113,9 @@ class WebClientTest {
                         "token");
         try (WebClient web = WebClient.of(environment, TestDefaults.HANG)) {
             HttpResponse<String> answer =
-                    web.client()
+                    web.httpClient()
                             .send(
-                                    web.request(URI.create("http://hub.invalid/a")).build(),
+                                    web.newRequest(URI.create("http://hub.invalid/a")).build(),
                                     HttpResponse.BodyHandlers.ofString());
             assertThat(answer.body()).isEqualTo("Basic bWU6cGFzcyB3b3Jk Bearer token");
         } finally {
@@ -137,9 +137,9 @@ class WebClientTest {
                             "token");
             try (WebClient web = WebClient.of(environment, TestDefaults.HANG)) {
                 var _ =
-                        web.client()
+                        web.httpClient()
                                 .sendAsync(
-                                        web.request(URI.create("https://hub.invalid/a")).build(),
+                                        web.newRequest(URI.create("https://hub.invalid/a")).build(),
                                         HttpResponse.BodyHandlers.discarding());
                 assertThat(heard.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
                         .startsWith("CONNECT hub.invalid:443")
@@ -173,6 +173,6 @@ class WebClientTest {
     })
     void aServerIsLeftAloneAsLongAsItAsks(String header, String value, long seconds) {
         HttpHeaders headers = HttpHeaders.of(Map.of(header, List.of(value)), (_, _) -> true);
-        assertThat(RetryAfter.asked(headers, Instant.EPOCH)).isEqualTo(Duration.ofSeconds(seconds));
+        assertThat(RetryAfter.parse(headers, Instant.EPOCH)).isEqualTo(Duration.ofSeconds(seconds));
     }
 }

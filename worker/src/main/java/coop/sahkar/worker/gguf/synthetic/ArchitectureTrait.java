@@ -4,98 +4,99 @@ import coop.sahkar.worker.gguf.Architecture;
 import java.util.EnumSet;
 import java.util.Set;
 
-/** In what the blocks of an architecture differ from those of a llama. */
+/** The ways in which an architecture's layers differ from llama's. */
 enum ArchitectureTrait {
-    /** Norms have a bias, and are those of the mean and not of the root. */
+    /** LayerNorm with a bias, instead of RMSNorm. */
     BIASED_NORMS,
-    /** The norms are of the mean, without a bias. */
-    MEAN_NORMS,
-    /** Attention has no norm before it. */
+    /** LayerNorm without a bias, instead of RMSNorm. */
+    LAYER_NORMS,
+    /** No norm before attention. */
     NO_ATTENTION_NORM,
-    /** The feed-forward part has no norm before it. */
+    /** No norm before the feed-forward network. */
     NO_FEED_FORWARD_NORM,
-    /** The norm before the feed-forward part is called after the attention. */
-    NORM_BETWEEN,
-    /** Norms stand behind both parts. */
+    /** The norm before the feed-forward network is named {@code post_attention_norm}. */
+    POST_ATTENTION_NORM,
+    /** Norms after both attention and the feed-forward network. */
     POST_NORMS,
-    /** Queries and keys of each head have a norm. */
+    /** Queries and keys are normalized per head. */
     HEAD_NORMS,
-    /** Queries and keys have a norm over all heads. */
-    WHOLE_NORMS,
-    /** Queries, keys and values have a bias. */
+    /** Queries and keys are normalized across all heads. */
+    FULL_QK_NORMS,
+    /** The query, key and value projections have biases. */
     PROJECTION_BIAS,
-    /** What attention gives has a bias. */
+    /** The attention output projection has a bias. */
     OUTPUT_BIAS,
-    /** The feed-forward part has a bias. */
+    /** The feed-forward network has biases. */
     FEED_FORWARD_BIAS,
-    /** Queries, keys and values are one matrix. */
-    FUSED_ATTENTION,
-    /** Gate and what it opens are one matrix. */
+    /** The query, key and value projections are one matrix. */
+    FUSED_QKV,
+    /** The gate and up projections are one matrix. */
     FUSED_GATE,
-    /** Keys and values are made of one small state, and queries of another. */
-    LATENT,
-    /** Positions have an embedding, which is added to that of the token. */
-    POSITIONS,
-    /** Positions have several directions, and pictures go into several blocks. */
-    PICTURES,
-    /** Some blocks attend to a window, with heads of half the length. */
-    HALF_HEADS,
-    /** The feed-forward part has no gate. */
+    /** Multi-head latent attention (MLA): keys and values share one latent, queries use another. */
+    LATENT_ATTENTION,
+    /** Learned position embeddings are added to the token embeddings. */
+    POSITION_EMBEDDING,
+    /** Multi-axis RoPE, and image features are injected into several layers (DeepStack). */
+    VISION,
+    /** Some layers use sliding-window attention with half the head size. */
+    HALF_SWA_HEADS,
+    /** The feed-forward network has no separate gate matrix. */
     UNGATED,
-    /** Heads can attend to nothing. */
-    SINKS,
-    /** Longer texts turn positions by other factors. */
+    /** Heads have learned attention sinks. */
+    ATTENTION_SINKS,
+    /** Long contexts use different RoPE factors. */
     LONG_ROPE,
-    /** Some blocks attend to a window. */
-    WINDOW,
-    /** Most blocks have no attention, but a gated delta net with a running state. */
+    /** Some layers use sliding-window attention. */
+    SLIDING_WINDOW,
+    /** Most layers replace attention with a recurrent gated delta net. */
     DELTA_NET,
-    /** The same with a short convolution. */
+    /** Most layers replace attention with a short convolution. */
     SHORT_CONVOLUTION,
-    /** The same with a Mamba 2. */
+    /** Most layers replace attention with Mamba 2. */
     MAMBA,
-    /** Blocks have either attention, a state or a feed-forward part. */
-    SINGLE,
-    /** It has experts only. */
+    /** Each layer has only one of attention, a recurrent state or a feed-forward network. */
+    SINGLE_SUBLAYER,
+    /** The architecture exists only as a mixture of experts. */
     EXPERTS_ONLY,
-    /** Its first blocks have none. */
-    DENSE_LEAD,
-    /** One more block is there only to predict. */
-    PREDICTING,
-    /** Experts have a length of their own. */
+    /** The first layers have no experts. */
+    LEADING_DENSE,
+    /** One extra layer for multi-token prediction. */
+    MTP,
+    /** Experts have their own feed-forward length. */
     EXPERT_LENGTH,
     /** Experts have biases. */
     EXPERT_BIAS,
-    /** What chooses experts is corrected. */
-    CORRECTED_CHOICE,
-    /** One expert sees every token. */
+    /** The expert router has a score correction bias. */
+    ROUTER_BIAS,
+    /** One shared expert processes every token. */
     SHARED_EXPERT,
-    /** That one has a gate. */
+    /** The shared expert has a gate. */
     GATED_SHARED_EXPERT,
-    /** Blocks pass on four hidden states, of which one goes through attention. */
-    FOUR_STATES,
-    /** Logits are scaled by a key that must be there. */
+    /** Layers pass on four hidden states, of which one goes through attention. */
+    ALTUP,
+    /** Logits are scaled by a required metadata value. */
     LOGIT_SCALE,
-    /** Embeddings and what blocks add are scaled. */
+    /** Embeddings and residual contributions are scaled. */
     SCALED,
-    /** The embedding is always the output matrix. */
+    /** The embedding is always also the output matrix. */
     ALWAYS_TIED;
 
-    /** Those of an architecture. */
+    /** Returns the traits of an architecture. */
     static Set<ArchitectureTrait> of(Architecture architecture) {
         return switch (architecture) {
             case LLAMA, MISTRAL3, SMOLLM3, ERNIE4_5 -> EnumSet.noneOf(ArchitectureTrait.class);
             case QWEN2 -> EnumSet.of(PROJECTION_BIAS);
             case QWEN3, HUNYUAN_DENSE -> EnumSet.of(HEAD_NORMS);
-            case QWEN3VL -> EnumSet.of(HEAD_NORMS, PICTURES);
-            case PHI3 -> EnumSet.of(FUSED_ATTENTION, FUSED_GATE, UNGATED, WINDOW, LONG_ROPE);
+            case QWEN3VL -> EnumSet.of(HEAD_NORMS, VISION);
+            case PHI3 -> EnumSet.of(FUSED_QKV, FUSED_GATE, UNGATED, SLIDING_WINDOW, LONG_ROPE);
             case GEMMA -> EnumSet.of(ALWAYS_TIED);
-            case GEMMA2 -> EnumSet.of(POST_NORMS, WINDOW, ALWAYS_TIED);
-            case GEMMA3 -> EnumSet.of(HEAD_NORMS, POST_NORMS, WINDOW);
-            case WHOLE -> EnumSet.of(HEAD_NORMS, POST_NORMS, WINDOW, FOUR_STATES, ALWAYS_TIED);
-            case GEMMA4 -> EnumSet.of(HEAD_NORMS, POST_NORMS, WINDOW, HALF_HEADS, ALWAYS_TIED);
+            case GEMMA2 -> EnumSet.of(POST_NORMS, SLIDING_WINDOW, ALWAYS_TIED);
+            case GEMMA3 -> EnumSet.of(HEAD_NORMS, POST_NORMS, SLIDING_WINDOW);
+            case WHOLE -> EnumSet.of(HEAD_NORMS, POST_NORMS, SLIDING_WINDOW, ALTUP, ALWAYS_TIED);
+            case GEMMA4 ->
+                    EnumSet.of(HEAD_NORMS, POST_NORMS, SLIDING_WINDOW, HALF_SWA_HEADS, ALWAYS_TIED);
             case OLMO2 ->
-                    EnumSet.of(NO_ATTENTION_NORM, NO_FEED_FORWARD_NORM, WHOLE_NORMS, POST_NORMS);
+                    EnumSet.of(NO_ATTENTION_NORM, NO_FEED_FORWARD_NORM, FULL_QK_NORMS, POST_NORMS);
             case EXAONE4 ->
                     EnumSet.of(NO_ATTENTION_NORM, NO_FEED_FORWARD_NORM, HEAD_NORMS, POST_NORMS);
             case STABLELM -> EnumSet.of(BIASED_NORMS);
@@ -104,74 +105,83 @@ enum ArchitectureTrait {
                             BIASED_NORMS, PROJECTION_BIAS, OUTPUT_BIAS, FEED_FORWARD_BIAS, UNGATED);
             case GPT2 -> {
                 Set<ArchitectureTrait> traits = of(Architecture.STARCODER2);
-                traits.addAll(EnumSet.of(FUSED_ATTENTION, POSITIONS));
+                traits.addAll(EnumSet.of(FUSED_QKV, POSITION_EMBEDDING));
                 yield traits;
             }
-            case SEED_OSS -> EnumSet.of(PROJECTION_BIAS, NORM_BETWEEN);
+            case SEED_OSS -> EnumSet.of(PROJECTION_BIAS, POST_ATTENTION_NORM);
             case GLM4 -> EnumSet.of(POST_NORMS, FUSED_GATE, UNGATED, PROJECTION_BIAS);
             case COMMAND_R ->
-                    EnumSet.of(MEAN_NORMS, NO_FEED_FORWARD_NORM, LOGIT_SCALE, ALWAYS_TIED);
+                    EnumSet.of(LAYER_NORMS, NO_FEED_FORWARD_NORM, LOGIT_SCALE, ALWAYS_TIED);
             case COHERE2 ->
-                    EnumSet.of(MEAN_NORMS, NO_FEED_FORWARD_NORM, LOGIT_SCALE, WINDOW, ALWAYS_TIED);
+                    EnumSet.of(
+                            LAYER_NORMS,
+                            NO_FEED_FORWARD_NORM,
+                            LOGIT_SCALE,
+                            SLIDING_WINDOW,
+                            ALWAYS_TIED);
             case GRANITE -> EnumSet.of(LOGIT_SCALE, SCALED);
             case LFM2 -> EnumSet.of(SHORT_CONVOLUTION, HEAD_NORMS);
             case GRANITEHYBRID -> EnumSet.of(MAMBA, LOGIT_SCALE, SCALED);
-            case NEMOTRON_H -> EnumSet.of(MAMBA, SINGLE, UNGATED, NO_FEED_FORWARD_NORM, MEAN_NORMS);
-            case QWEN35 -> EnumSet.of(DELTA_NET, HEAD_NORMS, NORM_BETWEEN);
+            case NEMOTRON_H ->
+                    EnumSet.of(MAMBA, SINGLE_SUBLAYER, UNGATED, NO_FEED_FORWARD_NORM, LAYER_NORMS);
+            case QWEN35 -> EnumSet.of(DELTA_NET, HEAD_NORMS, POST_ATTENTION_NORM);
             default -> {
-                Set<ArchitectureTrait> traits = ofExperts(architecture);
+                Set<ArchitectureTrait> traits = ofMoe(architecture);
                 traits.add(EXPERTS_ONLY);
                 yield traits;
             }
         };
     }
 
-    /** Those of an architecture whose blocks have experts. */
-    private static Set<ArchitectureTrait> ofExperts(Architecture architecture) {
+    /** Returns the traits of a mixture-of-experts architecture. */
+    private static Set<ArchitectureTrait> ofMoe(Architecture architecture) {
         return switch (architecture) {
             case QWEN2MOE ->
                     EnumSet.of(PROJECTION_BIAS, EXPERT_LENGTH, SHARED_EXPERT, GATED_SHARED_EXPERT);
             case QWEN3MOE -> EnumSet.of(HEAD_NORMS, EXPERT_LENGTH);
-            case QWEN3VLMOE -> EnumSet.of(HEAD_NORMS, EXPERT_LENGTH, PICTURES);
+            case QWEN3VLMOE -> EnumSet.of(HEAD_NORMS, EXPERT_LENGTH, VISION);
             case HUNYUAN_MOE -> EnumSet.of(HEAD_NORMS, SHARED_EXPERT);
             case GPT_OSS -> {
                 Set<ArchitectureTrait> traits =
-                        EnumSet.of(NORM_BETWEEN, PROJECTION_BIAS, OUTPUT_BIAS, SINKS);
-                traits.addAll(EnumSet.of(WINDOW, EXPERT_LENGTH, EXPERT_BIAS));
+                        EnumSet.of(
+                                POST_ATTENTION_NORM, PROJECTION_BIAS, OUTPUT_BIAS, ATTENTION_SINKS);
+                traits.addAll(EnumSet.of(SLIDING_WINDOW, EXPERT_LENGTH, EXPERT_BIAS));
                 yield traits;
             }
             case QWEN35MOE, QWEN3NEXT -> {
-                Set<ArchitectureTrait> traits = EnumSet.of(DELTA_NET, HEAD_NORMS, NORM_BETWEEN);
+                Set<ArchitectureTrait> traits =
+                        EnumSet.of(DELTA_NET, HEAD_NORMS, POST_ATTENTION_NORM);
                 traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, GATED_SHARED_EXPERT));
                 yield traits;
             }
             case LFM2MOE -> {
                 Set<ArchitectureTrait> traits =
                         EnumSet.of(SHORT_CONVOLUTION, HEAD_NORMS, EXPERT_LENGTH);
-                traits.addAll(EnumSet.of(CORRECTED_CHOICE, DENSE_LEAD));
+                traits.addAll(EnumSet.of(ROUTER_BIAS, LEADING_DENSE));
                 yield traits;
             }
             case NEMOTRON_H_MOE -> {
                 Set<ArchitectureTrait> traits = of(Architecture.NEMOTRON_H);
-                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, CORRECTED_CHOICE));
+                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, ROUTER_BIAS));
                 yield traits;
             }
-            case MINIMAX_M2 -> EnumSet.of(WHOLE_NORMS, CORRECTED_CHOICE);
+            case MINIMAX_M2 -> EnumSet.of(FULL_QK_NORMS, ROUTER_BIAS);
             case LLAMA4 -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT);
             case GRANITEMOE -> EnumSet.of(LOGIT_SCALE, SCALED);
-            case ERNIE4_5_MOE -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, DENSE_LEAD);
-            case DEEPSEEK2 -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, DENSE_LEAD, LATENT);
+            case ERNIE4_5_MOE -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE);
+            case DEEPSEEK2 ->
+                    EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE, LATENT_ATTENTION);
             case BAILINGMOE2 -> {
                 Set<ArchitectureTrait> traits =
-                        EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, DENSE_LEAD);
-                traits.addAll(EnumSet.of(HEAD_NORMS, CORRECTED_CHOICE, FUSED_ATTENTION));
+                        EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE);
+                traits.addAll(EnumSet.of(HEAD_NORMS, ROUTER_BIAS, FUSED_QKV));
                 yield traits;
             }
             case GLM4MOE -> {
                 Set<ArchitectureTrait> traits =
-                        EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, DENSE_LEAD);
-                traits.addAll(EnumSet.of(HEAD_NORMS, CORRECTED_CHOICE, PROJECTION_BIAS));
-                traits.addAll(EnumSet.of(NORM_BETWEEN, PREDICTING));
+                        EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, LEADING_DENSE);
+                traits.addAll(EnumSet.of(HEAD_NORMS, ROUTER_BIAS, PROJECTION_BIAS));
+                traits.addAll(EnumSet.of(POST_ATTENTION_NORM, MTP));
                 yield traits;
             }
             default -> throw new IllegalArgumentException("what " + architecture + " has is open");

@@ -10,77 +10,79 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 
-/** Which keys and tensors a model of each architecture has. */
+/** Generates the metadata and tensor list of a random model for each architecture. */
 final class RandomArchitecture {
     private static final float NORM_DEVIATION = 0.1f;
     private static final float BIAS_DEVIATION = 0.05f;
     private static final float OUTPUT_DEVIATION = 3;
     private static final float NORM_EPSILON = 1e-5f;
     private static final float ROPE_BASE = 10_000;
-    private static final int SMALLEST_WINDOW = 16;
+    private static final int MIN_WINDOW = 16;
     private static final float SCALE = 0.25f;
 
-    /** Of a llama4: every second block has experts. */
+    /** llama4: every second layer has experts. */
     private static final int MOE_STEP = 2;
 
-    /** Of those whose first blocks have no experts: how many. */
-    private static final int DENSE_LEAD = 2;
+    /** Number of dense layers before the first layer with experts. */
+    private static final int LEADING_DENSE_BLOCKS = 2;
 
-    /** Of a deepseek2: a small one, which llama.cpp knows by its number of blocks. */
-    private static final int LITE = 27;
+    /** deepseek2: llama.cpp recognizes the Lite variant by its layer count. */
+    private static final int DEEPSEEK_LITE_BLOCKS = 27;
 
-    /** Of a gemma4: every sixth block attends to everything. */
-    private static final int TURN = 6;
+    /** gemma4: every sixth layer uses full attention. */
+    private static final int FULL_ATTENTION_INTERVAL = 6;
 
-    /** Of a small gemma4, of so many blocks: every fifth; the last 20 have no keys and values. */
-    private static final int SMALL_TURN = 5;
+    /**
+     * Small gemma4: every fifth layer uses full attention, and the last 20 have no KV of their own.
+     */
+    private static final int SMALL_FULL_ATTENTION_INTERVAL = 5;
 
-    private static final int SMALL_GEMMA4 = 35;
-    private static final int WITHOUT_KEYS = 20;
+    private static final int SMALL_GEMMA4_BLOCKS = 35;
+    private static final int SHARED_KV_BLOCKS = 20;
 
-    /** Of a small gemma4: floats that each token brings along for each block. */
-    private static final int BESIDE = 32;
+    /** Small gemma4: width of the per-layer token embedding. */
+    private static final int GEMMA4_PER_LAYER_WIDTH = 32;
 
-    /** The same of a gemma3n, which llama.cpp takes for granted, as it does the next two. */
-    private static final int BESIDE_GEMMA3N = 256;
+    /** The same for gemma3n. llama.cpp hard-codes this value and the next two. */
+    private static final int GEMMA3N_PER_LAYER_WIDTH = 256;
 
-    private static final long STATES = 4;
+    private static final long ALTUP_INPUTS = 4;
     private static final long LAUREL_RANK = 64;
 
-    /** How llama.cpp calls a choice of experts by a sigmoid. */
-    private static final int SIGMOID = 2;
+    /** llama.cpp's id for sigmoid expert gating. */
+    private static final int SIGMOID_GATING = 2;
 
     private final RandomModel model;
     private final Architecture architecture;
     private final Set<ArchitectureTrait> traits;
-    private final RandomRecurrentBlocks states;
+    private final RandomRecurrentBlocks recurrentBlocks;
     private final List<RandomTensor> tensors = new ArrayList<>();
 
     private RandomArchitecture(RandomModel model) {
         this.model = model;
         this.architecture = model.architecture();
         this.traits = ArchitectureTrait.of(architecture);
-        this.states = new RandomRecurrentBlocks(this, model, traits);
+        this.recurrentBlocks = new RandomRecurrentBlocks(this, model, traits);
     }
 
     static Metadata metadata(RandomModel model) {
-        return new RandomArchitecture(model).keys();
+        return new RandomArchitecture(model).buildMetadata();
     }
 
     static List<RandomTensor> tensors(RandomModel model) {
-        RandomArchitecture one = new RandomArchitecture(model);
-        one.all();
-        return one.tensors;
+        RandomArchitecture generator = new RandomArchitecture(model);
+        generator.addAllTensors();
+        return generator.tensors;
     }
 
-    private Metadata keys() {
+    private Metadata buildMetadata() {
         String prefix = architecture.id() + ".";
         MetadataBuilder keys =
                 new MetadataBuilder()
                         .text("general.architecture", architecture.id())
                         .text("general.name", "random weights, seed " + model.seed())
                         .u32("general.quantization_version", 2)
-                        .u32(prefix + "block_count", allBlocks())
+                        .u32(prefix + "block_count", totalBlocks())
                         .u32(prefix + "context_length", model.context())
                         .u32(prefix + "embedding_length", model.width())
                         .u32(prefix + "feed_forward_length", model.feedForward())
@@ -92,7 +94,7 @@ final class RandomArchitecture {
                         .f32(prefix + "rope.freq_base", ROPE_BASE)
                         .u32(prefix + "rope.dimension_count", model.headLength())
                         .u32(prefix + "vocab_size", model.vocabulary());
-        if (has(ArchitectureTrait.BIASED_NORMS) || has(ArchitectureTrait.MEAN_NORMS)) {
+        if (has(ArchitectureTrait.BIASED_NORMS) || has(ArchitectureTrait.LAYER_NORMS)) {
             keys.f32(prefix + "attention.layer_norm_epsilon", NORM_EPSILON);
         }
         if (architecture == Architecture.STABLELM) {
@@ -109,8 +111,8 @@ final class RandomArchitecture {
         if (architecture == Architecture.LLAMA4) {
             keys.u32(prefix + "interleave_moe_layer_step", MOE_STEP);
         }
-        if (has(ArchitectureTrait.WINDOW)) {
-            int window = Math.max(SMALLEST_WINDOW, model.context() / 32);
+        if (has(ArchitectureTrait.SLIDING_WINDOW)) {
+            int window = Math.max(MIN_WINDOW, model.context() / 32);
             keys.u32(prefix + "attention.sliding_window", window);
         }
         if (model.experts() > 0) {
@@ -123,60 +125,62 @@ final class RandomArchitecture {
         if (has(ArchitectureTrait.SHARED_EXPERT)) {
             keys.u32(prefix + "expert_shared_feed_forward_length", sharedFeedForward());
         }
-        if (has(ArchitectureTrait.CORRECTED_CHOICE)) {
-            keys.u32(prefix + "expert_gating_func", SIGMOID);
+        if (has(ArchitectureTrait.ROUTER_BIAS)) {
+            keys.u32(prefix + "expert_gating_func", SIGMOID_GATING);
         }
-        rareKeys(keys, prefix);
+        putSpecialKeys(keys, prefix);
         RandomVocabulary.put(keys, model.vocabulary());
         return keys.build();
     }
 
-    private void rareKeys(MetadataBuilder keys, String prefix) {
-        if (has(ArchitectureTrait.DENSE_LEAD)) {
-            keys.u32(prefix + "leading_dense_block_count", DENSE_LEAD)
+    private void putSpecialKeys(MetadataBuilder keys, String prefix) {
+        if (has(ArchitectureTrait.LEADING_DENSE)) {
+            keys.u32(prefix + "leading_dense_block_count", LEADING_DENSE_BLOCKS)
                     .u32(prefix + "expert_shared_count", 1)
                     .f32(prefix + "expert_weights_scale", 1)
                     .u32(prefix + "interleave_moe_layer_step", 1);
         }
-        if (has(ArchitectureTrait.PREDICTING)) {
+        if (has(ArchitectureTrait.MTP)) {
             keys.u32(prefix + "nextn_predict_layers", 1);
         }
-        if (has(ArchitectureTrait.PICTURES) || has(ArchitectureTrait.DELTA_NET)) {
+        if (has(ArchitectureTrait.VISION) || has(ArchitectureTrait.DELTA_NET)) {
             List<MetadataValue> pairs = new ArrayList<>();
             for (int share : new int[] {6, 5, 5, 0}) {
                 long count = (long) share * model.headLength() / 32;
                 pairs.add(new MetadataValue.IntValue(ValueType.U32, count));
             }
-            keys.sequence(prefix + "rope.dimension_sections", ValueType.U32, pairs);
+            keys.array(prefix + "rope.dimension_sections", ValueType.U32, pairs);
         }
-        if (has(ArchitectureTrait.PICTURES)) {
+        if (has(ArchitectureTrait.VISION)) {
             keys.u32(prefix + "n_deepstack_layers", 3);
         }
-        states.keys(keys, prefix);
+        recurrentBlocks.putKeys(keys, prefix);
         if (has(ArchitectureTrait.LONG_ROPE)) {
-            keys.u32(prefix + "rope.scaling.original_context_length", SMALLEST_WINDOW);
+            keys.u32(prefix + "rope.scaling.original_context_length", MIN_WINDOW);
         }
-        if (has(ArchitectureTrait.LATENT)) {
+        if (has(ArchitectureTrait.LATENT_ATTENTION)) {
             keys.u32(prefix + "attention.head_count_kv", 1)
-                    .u32(prefix + "attention.q_lora_rank", latent())
-                    .u32(prefix + "attention.kv_lora_rank", latent())
-                    .u32(prefix + "attention.key_length", latent() + model.headLength())
-                    .u32(prefix + "attention.value_length", latent())
+                    .u32(prefix + "attention.q_lora_rank", latentWidth())
+                    .u32(prefix + "attention.kv_lora_rank", latentWidth())
+                    .u32(prefix + "attention.key_length", latentWidth() + model.headLength())
+                    .u32(prefix + "attention.value_length", latentWidth())
                     .u32(prefix + "attention.key_length_mla", 2L * model.headLength())
                     .u32(prefix + "attention.value_length_mla", model.headLength());
         }
-        if (has(ArchitectureTrait.FOUR_STATES)) {
-            keys.u32(prefix + "embedding_length_per_layer_input", beside());
+        if (has(ArchitectureTrait.ALTUP)) {
+            keys.u32(prefix + "embedding_length_per_layer_input", perLayerWidth());
         }
-        if (has(ArchitectureTrait.HALF_HEADS)) {
+        if (has(ArchitectureTrait.HALF_SWA_HEADS)) {
             int length = 2 * model.headLength();
             List<MetadataValue> windows = new ArrayList<>();
             for (int block = 0; block < model.blocks(); block++) {
                 windows.add(new MetadataValue.BoolValue(headLength(block) < length));
             }
-            keys.sequence(prefix + "attention.sliding_window_pattern", ValueType.BOOL, windows)
-                    .u32(prefix + "embedding_length_per_layer_input", beside())
-                    .u32(prefix + "attention.shared_kv_layers", smallGemma() ? WITHOUT_KEYS : 0)
+            keys.array(prefix + "attention.sliding_window_pattern", ValueType.BOOL, windows)
+                    .u32(prefix + "embedding_length_per_layer_input", perLayerWidth())
+                    .u32(
+                            prefix + "attention.shared_kv_layers",
+                            isSmallGemma4() ? SHARED_KV_BLOCKS : 0)
                     .u32(prefix + "attention.key_length", length)
                     .u32(prefix + "attention.value_length", length)
                     .u32(prefix + "attention.key_length_swa", model.headLength())
@@ -186,24 +190,30 @@ final class RandomArchitecture {
         }
     }
 
-    private void all() {
-        float row = keepingSize(model.width());
-        matrix("token_embd.weight", model.tied() ? row : 1, model.width(), model.vocabulary());
-        for (int block = 0; block < allBlocks(); block++) {
+    private void addAllTensors() {
+        float rowDeviation = fanInDeviation(model.width());
+        matrix(
+                "token_embd.weight",
+                model.tied() ? rowDeviation : 1,
+                model.width(),
+                model.vocabulary());
+        for (int block = 0; block < totalBlocks(); block++) {
             String prefix = "blk." + block + ".";
-            if (has(ArchitectureTrait.LATENT)) {
+            if (has(ArchitectureTrait.LATENT_ATTENTION)) {
                 latentAttention(prefix);
-            } else if (states.feedsForwardOnly(block)) {
+            } else if (recurrentBlocks.isFeedForwardOnly(block)) {
                 norm(prefix + "attn_norm", model.width());
-            } else if (states.has(block)) {
-                states.tensors(prefix);
+            } else if (recurrentBlocks.isRecurrent(block)) {
+                recurrentBlocks.addTensors(prefix);
             } else {
                 attention(prefix, headLength(block));
             }
             boolean dense =
                     (architecture == Architecture.LLAMA4 && block % MOE_STEP == 0)
-                            || (has(ArchitectureTrait.DENSE_LEAD) && block < DENSE_LEAD);
-            if (has(ArchitectureTrait.SINGLE) && !states.feedsForwardOnly(block)) {
+                            || (has(ArchitectureTrait.LEADING_DENSE)
+                                    && block < LEADING_DENSE_BLOCKS);
+            if (has(ArchitectureTrait.SINGLE_SUBLAYER)
+                    && !recurrentBlocks.isFeedForwardOnly(block)) {
                 continue;
             }
             if (model.experts() > 0 && !dense) {
@@ -211,13 +221,13 @@ final class RandomArchitecture {
             } else {
                 feedForward(prefix);
             }
-            if (beside() > 0) {
-                matrix(prefix + "inp_gate.weight", model.width(), beside());
-                matrix(prefix + "proj.weight", beside(), model.width());
+            if (perLayerWidth() > 0) {
+                matrix(prefix + "inp_gate.weight", model.width(), perLayerWidth());
+                matrix(prefix + "proj.weight", perLayerWidth(), model.width());
                 norm(prefix + "post_norm", model.width());
             }
-            if (has(ArchitectureTrait.FOUR_STATES)) {
-                fourStates(prefix);
+            if (has(ArchitectureTrait.ALTUP)) {
+                addAltUpTensors(prefix);
             }
             if (block >= model.blocks()) {
                 matrix(prefix + "nextn.eh_proj.weight", 2L * model.width(), model.width());
@@ -225,74 +235,95 @@ final class RandomArchitecture {
                 norm(prefix + "nextn.hnorm", model.width());
             }
         }
-        factors();
+        addGlobalTensors();
         norm(
                 has(ArchitectureTrait.SHORT_CONVOLUTION) ? "token_embd_norm" : "output_norm",
                 model.width());
         if (!model.tied()) {
-            matrix("output.weight", OUTPUT_DEVIATION * row, model.width(), model.vocabulary());
+            matrix(
+                    "output.weight",
+                    OUTPUT_DEVIATION * rowDeviation,
+                    model.width(),
+                    model.vocabulary());
         }
     }
 
-    /** What belongs to positions, and to no block. */
-    private void factors() {
-        if (has(ArchitectureTrait.POSITIONS)) {
+    /** Adds the tensors outside the layers: position and per-layer embeddings, RoPE factors. */
+    private void addGlobalTensors() {
+        if (has(ArchitectureTrait.POSITION_EMBEDDING)) {
             matrix("position_embd.weight", 1f, model.width(), model.context());
         }
         if (has(ArchitectureTrait.LONG_ROPE)) {
             long pairs = model.headLength() / 2;
-            plain("rope_factors_short.weight", 1, NORM_DEVIATION, List.of(pairs));
-            plain("rope_factors_long.weight", 2, NORM_DEVIATION, List.of(pairs));
+            f32Tensor("rope_factors_short.weight", 1, NORM_DEVIATION, List.of(pairs));
+            f32Tensor("rope_factors_long.weight", 2, NORM_DEVIATION, List.of(pairs));
         }
-        if (has(ArchitectureTrait.HALF_HEADS)) {
-            plain("rope_freqs.weight", 1, NORM_DEVIATION, List.of((long) model.headLength()));
+        if (has(ArchitectureTrait.HALF_SWA_HEADS)) {
+            f32Tensor("rope_freqs.weight", 1, NORM_DEVIATION, List.of((long) model.headLength()));
         }
-        if (beside() > 0) {
-            long all = (long) beside() * model.blocks();
-            matrix("per_layer_token_embd.weight", 1f, all, model.vocabulary());
-            matrix("per_layer_model_proj.weight", model.width(), all);
-            norm("per_layer_proj_norm", beside());
+        if (perLayerWidth() > 0) {
+            long totalWidth = (long) perLayerWidth() * model.blocks();
+            matrix("per_layer_token_embd.weight", 1f, totalWidth, model.vocabulary());
+            matrix("per_layer_model_proj.weight", model.width(), totalWidth);
+            norm("per_layer_proj_norm", perLayerWidth());
         }
-        if (has(ArchitectureTrait.FOUR_STATES)) {
-            matrix("altup_proj.weight", model.width(), model.width(), STATES - 1);
-            matrix("altup_unembd_proj.weight", model.width(), model.width(), STATES - 1);
+        if (has(ArchitectureTrait.ALTUP)) {
+            matrix("altup_proj.weight", model.width(), model.width(), ALTUP_INPUTS - 1);
+            matrix("altup_unembd_proj.weight", model.width(), model.width(), ALTUP_INPUTS - 1);
         }
     }
 
-    /** How a block makes the next hidden states of those before and of what it gives. */
-    private void fourStates(String prefix) {
+    /**
+     * Adds gemma3n's AltUp and LAuReL tensors, which mix a layer's output into its hidden states.
+     */
+    private void addAltUpTensors(String prefix) {
         long width = model.width();
         norm(prefix + "altup_correct_scale", width);
         norm(prefix + "altup_router_norm", width);
-        plain(prefix + "altup_router.weight", 0, keepingSize(width), List.of(width, STATES));
-        plain(prefix + "altup_correct_coef.weight", 0, SCALE, List.of(STATES, STATES));
-        plain(prefix + "altup_predict_coef.weight", 0, SCALE, List.of(STATES, STATES * STATES));
+        f32Tensor(
+                prefix + "altup_router.weight",
+                0,
+                fanInDeviation(width),
+                List.of(width, ALTUP_INPUTS));
+        f32Tensor(
+                prefix + "altup_correct_coef.weight",
+                0,
+                SCALE,
+                List.of(ALTUP_INPUTS, ALTUP_INPUTS));
+        f32Tensor(
+                prefix + "altup_predict_coef.weight",
+                0,
+                SCALE,
+                List.of(ALTUP_INPUTS, ALTUP_INPUTS * ALTUP_INPUTS));
         matrix(prefix + "laurel_l.weight", width, LAUREL_RANK);
         matrix(prefix + "laurel_r.weight", LAUREL_RANK, width);
         norm(prefix + "laurel_post_norm", width);
     }
 
-    private int allBlocks() {
-        return model.blocks() + (has(ArchitectureTrait.PREDICTING) ? 1 : 0);
+    private int totalBlocks() {
+        return model.blocks() + (has(ArchitectureTrait.MTP) ? 1 : 0);
     }
 
     private int headLength(int block) {
-        int turn = smallGemma() ? SMALL_TURN : TURN;
-        boolean twice = has(ArchitectureTrait.HALF_HEADS) && block % turn == turn - 1;
-        return twice ? 2 * model.headLength() : model.headLength();
+        int interval = isSmallGemma4() ? SMALL_FULL_ATTENTION_INTERVAL : FULL_ATTENTION_INTERVAL;
+        boolean fullAttention =
+                has(ArchitectureTrait.HALF_SWA_HEADS) && block % interval == interval - 1;
+        return fullAttention ? 2 * model.headLength() : model.headLength();
     }
 
-    /** Floats that each token brings along for each block. */
-    private int beside() {
-        return has(ArchitectureTrait.FOUR_STATES) ? BESIDE_GEMMA3N : smallGemma() ? BESIDE : 0;
+    /** Width of the per-layer token embedding; 0 if there is none. */
+    private int perLayerWidth() {
+        return has(ArchitectureTrait.ALTUP)
+                ? GEMMA3N_PER_LAYER_WIDTH
+                : isSmallGemma4() ? GEMMA4_PER_LAYER_WIDTH : 0;
     }
 
-    private boolean smallGemma() {
-        return architecture == Architecture.GEMMA4 && model.blocks() == SMALL_GEMMA4;
+    private boolean isSmallGemma4() {
+        return architecture == Architecture.GEMMA4 && model.blocks() == SMALL_GEMMA4_BLOCKS;
     }
 
-    /** Floats of the state that keys and values, or queries, are made of. */
-    private int latent() {
+    /** Width of the MLA latent from which keys and values, or queries, are projected. */
+    private int latentWidth() {
         return 2 * model.headLength();
     }
 
@@ -300,17 +331,17 @@ final class RandomArchitecture {
         long heads = model.heads();
         long length = model.headLength();
         norm(prefix + "attn_norm", model.width());
-        if (model.blocks() == LITE) {
+        if (model.blocks() == DEEPSEEK_LITE_BLOCKS) {
             matrix(prefix + "attn_q.weight", model.width(), 2 * heads * length);
         } else {
-            matrix(prefix + "attn_q_a.weight", model.width(), latent());
-            norm(prefix + "attn_q_a_norm", latent());
-            matrix(prefix + "attn_q_b.weight", latent(), 2 * heads * length);
+            matrix(prefix + "attn_q_a.weight", model.width(), latentWidth());
+            norm(prefix + "attn_q_a_norm", latentWidth());
+            matrix(prefix + "attn_q_b.weight", latentWidth(), 2 * heads * length);
         }
-        matrix(prefix + "attn_kv_a_mqa.weight", model.width(), latent() + length);
-        norm(prefix + "attn_kv_a_norm", latent());
-        matrix(prefix + "attn_k_b.weight", length, latent(), heads);
-        matrix(prefix + "attn_v_b.weight", latent(), length, heads);
+        matrix(prefix + "attn_kv_a_mqa.weight", model.width(), latentWidth() + length);
+        norm(prefix + "attn_kv_a_norm", latentWidth());
+        matrix(prefix + "attn_k_b.weight", length, latentWidth(), heads);
+        matrix(prefix + "attn_v_b.weight", latentWidth(), length, heads);
         matrix(prefix + "attn_output.weight", heads * length, model.width());
     }
 
@@ -320,7 +351,7 @@ final class RandomArchitecture {
         if (!has(ArchitectureTrait.NO_ATTENTION_NORM)) {
             norm(prefix + "attn_norm", model.width());
         }
-        if (has(ArchitectureTrait.FUSED_ATTENTION)) {
+        if (has(ArchitectureTrait.FUSED_QKV)) {
             projection(prefix + "attn_qkv", queries + 2 * keys);
         } else {
             int gate = has(ArchitectureTrait.DELTA_NET) ? queries : 0;
@@ -333,8 +364,8 @@ final class RandomArchitecture {
         if (has(ArchitectureTrait.OUTPUT_BIAS)) {
             bias(prefix + "attn_output.bias", model.width());
         }
-        if (has(ArchitectureTrait.SINKS)) {
-            plain(prefix + "attn_sinks.weight", 0, 1, List.of((long) model.heads()));
+        if (has(ArchitectureTrait.ATTENTION_SINKS)) {
+            f32Tensor(prefix + "attn_sinks.weight", 0, 1, List.of((long) model.heads()));
         }
         if (has(ArchitectureTrait.POST_NORMS)) {
             norm(prefix + "post_attention_norm", model.width());
@@ -345,7 +376,7 @@ final class RandomArchitecture {
         if (has(ArchitectureTrait.HEAD_NORMS)) {
             norm(prefix + "attn_q_norm", headLength);
             norm(prefix + "attn_k_norm", headLength);
-        } else if (has(ArchitectureTrait.WHOLE_NORMS)) {
+        } else if (has(ArchitectureTrait.FULL_QK_NORMS)) {
             norm(prefix + "attn_q_norm", queries);
             norm(prefix + "attn_k_norm", keys);
         }
@@ -364,8 +395,8 @@ final class RandomArchitecture {
         if (!has(ArchitectureTrait.UNGATED)) {
             matrix(prefix + "ffn_gate.weight", model.width(), inner);
         }
-        long ups = has(ArchitectureTrait.FUSED_GATE) ? 2L * inner : inner;
-        matrix(prefix + "ffn_up.weight", model.width(), ups);
+        long upRows = has(ArchitectureTrait.FUSED_GATE) ? 2L * inner : inner;
+        matrix(prefix + "ffn_up.weight", model.width(), upRows);
         matrix(prefix + "ffn_down.weight", inner, model.width());
         if (has(ArchitectureTrait.FEED_FORWARD_BIAS)) {
             bias(prefix + "ffn_up.bias", inner);
@@ -380,25 +411,25 @@ final class RandomArchitecture {
         long inner = expertFeedForward();
         long width = model.width();
         long count = model.experts();
-        float row = keepingSize(width);
+        float rowDeviation = fanInDeviation(width);
         feedForwardNorm(prefix);
-        plain(prefix + "ffn_gate_inp.weight", 0, row, List.of(width, count));
+        f32Tensor(prefix + "ffn_gate_inp.weight", 0, rowDeviation, List.of(width, count));
         if (!has(ArchitectureTrait.UNGATED)) {
             matrix(prefix + "ffn_gate_exps.weight", width, inner, count);
         }
         matrix(prefix + "ffn_up_exps.weight", width, inner, count);
         matrix(prefix + "ffn_down_exps.weight", inner, width, count);
-        if (has(ArchitectureTrait.CORRECTED_CHOICE)) {
-            plain(prefix + "exp_probs_b.bias", 0, BIAS_DEVIATION, List.of(count));
+        if (has(ArchitectureTrait.ROUTER_BIAS)) {
+            f32Tensor(prefix + "exp_probs_b.bias", 0, BIAS_DEVIATION, List.of(count));
         }
         if (has(ArchitectureTrait.EXPERT_BIAS)) {
             bias(prefix + "ffn_gate_inp.bias", count);
-            plain(prefix + "ffn_gate_exps.bias", 0, BIAS_DEVIATION, List.of(inner, count));
-            plain(prefix + "ffn_up_exps.bias", 0, BIAS_DEVIATION, List.of(inner, count));
-            plain(prefix + "ffn_down_exps.bias", 0, BIAS_DEVIATION, List.of(width, count));
+            f32Tensor(prefix + "ffn_gate_exps.bias", 0, BIAS_DEVIATION, List.of(inner, count));
+            f32Tensor(prefix + "ffn_up_exps.bias", 0, BIAS_DEVIATION, List.of(inner, count));
+            f32Tensor(prefix + "ffn_down_exps.bias", 0, BIAS_DEVIATION, List.of(width, count));
         }
         if (has(ArchitectureTrait.GATED_SHARED_EXPERT)) {
-            plain(prefix + "ffn_gate_inp_shexp.weight", 0, row, List.of(width));
+            f32Tensor(prefix + "ffn_gate_inp_shexp.weight", 0, rowDeviation, List.of(width));
         }
         if (has(ArchitectureTrait.SHARED_EXPERT)) {
             if (!has(ArchitectureTrait.UNGATED)) {
@@ -410,7 +441,7 @@ final class RandomArchitecture {
     }
 
     private void feedForwardNorm(String prefix) {
-        if (has(ArchitectureTrait.NORM_BETWEEN)) {
+        if (has(ArchitectureTrait.POST_ATTENTION_NORM)) {
             norm(prefix + "post_attention_norm", model.width());
         } else if (!has(ArchitectureTrait.NO_FEED_FORWARD_NORM)) {
             norm(prefix + "ffn_norm", model.width());
@@ -426,43 +457,44 @@ final class RandomArchitecture {
     }
 
     private int sharedFeedForward() {
-        boolean alike = architecture == Architecture.LLAMA4 || has(ArchitectureTrait.DENSE_LEAD);
-        return alike ? expertFeedForward() : model.feedForward();
+        boolean sameAsExpert =
+                architecture == Architecture.LLAMA4 || has(ArchitectureTrait.LEADING_DENSE);
+        return sameAsExpert ? expertFeedForward() : model.feedForward();
     }
 
     void norm(String name, long length) {
-        plain(name + ".weight", 1, NORM_DEVIATION, List.of(length));
+        f32Tensor(name + ".weight", 1, NORM_DEVIATION, List.of(length));
         if (has(ArchitectureTrait.BIASED_NORMS)) {
             bias(name + ".bias", length);
         }
     }
 
     void bias(String name, long length) {
-        plain(name, 0, BIAS_DEVIATION, List.of(length));
+        f32Tensor(name, 0, BIAS_DEVIATION, List.of(length));
     }
 
-    void plain(String name, float mean, float deviation, List<Long> shape) {
+    void f32Tensor(String name, float mean, float deviation, List<Long> shape) {
         tensors.add(new RandomTensor(name, TensorType.F32, shape, mean, deviation));
     }
 
-    /** The deviation by which rows of that length keep the size of what goes through them. */
-    private static float keepingSize(long rowLength) {
+    /** The standard deviation at which rows of this length preserve the variance of their input. */
+    private static float fanInDeviation(long rowLength) {
         return (float) (1 / Math.sqrt((double) rowLength));
     }
 
-    void matrix(String name, long rowLength, long... others) {
-        matrix(name, keepingSize(rowLength), rowLength, others);
+    void matrix(String name, long rowLength, long... otherDimensions) {
+        matrix(name, fanInDeviation(rowLength), rowLength, otherDimensions);
     }
 
-    private void matrix(String name, float deviation, long rowLength, long... others) {
+    private void matrix(String name, float deviation, long rowLength, long... otherDimensions) {
         List<Long> shape = new ArrayList<>(List.of(rowLength));
-        for (long length : others) {
+        for (long length : otherDimensions) {
             shape.add(length);
         }
-        tensors.add(new RandomTensor(name, fitting(rowLength), shape, 0, deviation));
+        tensors.add(new RandomTensor(name, typeForRowLength(rowLength), shape, 0, deviation));
     }
 
-    private TensorType fitting(long rowLength) {
+    private TensorType typeForRowLength(long rowLength) {
         if (model.type().fitsRows(rowLength)) {
             return model.type();
         }

@@ -5,17 +5,17 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 
 /**
- * Fills bytes with valid blocks of a type. In quantized types the quants are uniform and the scales
- * vary a little about what gives the tensor its deviation.
+ * Fills a buffer with valid blocks of a tensor type. For quantized types the quants are uniform,
+ * and the scales vary slightly around the value that gives the requested standard deviation.
  */
 final class RandomBlocks {
-    /** Standard deviation of a uniform number of 4 bits, of 6 bits, of 8 bits with its sign. */
+    /** Standard deviations of uniform 4-bit, 6-bit and signed 8-bit integers. */
     private static final float DEVIATION_4_BITS = 4.61f;
 
     private static final float DEVIATION_6_BITS = 18.47f;
     private static final float DEVIATION_8_BITS = 73.9f;
 
-    private static final float MIDDLE_4_BITS = 7.5f;
+    private static final float MEAN_4_BITS = 7.5f;
     private static final int MEAN_SUBSCALE = 31;
     private static final int K_SUBSCALES = 8;
     private static final int Q6_SUBSCALES = 16;
@@ -30,23 +30,23 @@ final class RandomBlocks {
         this.deviation = tensor.deviation();
     }
 
-    /** Fills {@code bytes}, whose length is a multiple of the block's. */
-    void fill(byte[] bytes, SplitMix64 noise) {
+    /** Fills {@code bytes}, whose length must be a multiple of the block size. */
+    void fill(byte[] bytes, SplitMix64 rng) {
         ByteBuffer out = ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN);
         while (out.hasRemaining()) {
-            block(out, noise);
+            writeBlock(out, rng);
         }
     }
 
-    private void block(ByteBuffer out, SplitMix64 noise) {
+    private void writeBlock(ByteBuffer out, SplitMix64 rng) {
         switch (type) {
-            case F32 -> out.putFloat(number(noise));
-            case F16 -> out.putShort(Float.floatToFloat16(number(noise)));
-            case BF16 -> out.putShort((short) (Float.floatToRawIntBits(number(noise)) >>> 16));
-            case Q8_0 -> quants(out.putShort(scale(noise, DEVIATION_8_BITS)), noise, 32);
-            case Q4_0 -> quants(out.putShort(scale(noise, DEVIATION_4_BITS)), noise, 16);
-            case Q4_K -> q4k(out, noise);
-            case Q6_K -> q6k(out, noise);
+            case F32 -> out.putFloat(nextWeight(rng));
+            case F16 -> out.putShort(Float.floatToFloat16(nextWeight(rng)));
+            case BF16 -> out.putShort((short) (Float.floatToRawIntBits(nextWeight(rng)) >>> 16));
+            case Q8_0 -> writeQuants(out.putShort(scale(rng, DEVIATION_8_BITS)), rng, 32);
+            case Q4_0 -> writeQuants(out.putShort(scale(rng, DEVIATION_4_BITS)), rng, 16);
+            case Q4_K -> writeQ4K(out, rng);
+            case Q6_K -> writeQ6K(out, rng);
             case Q4_1,
                     Q5_0,
                     Q5_1,
@@ -79,35 +79,34 @@ final class RandomBlocks {
         }
     }
 
-    private float number(SplitMix64 noise) {
-        return mean + deviation * noise.normal();
+    private float nextWeight(SplitMix64 rng) {
+        return mean + deviation * rng.nextGaussian();
     }
 
     /**
-     * A scale by which quants of that deviation get the tensor's, give or take an eighth. Its sign
-     * is random: quants reach one further below zero than above, and would all lean to one side.
+     * Returns a scale that maps {@code quantDeviation} to the tensor's deviation, within an eighth.
+     * Its sign is random because the quant range extends one further below zero than above, which
+     * would bias the mean.
      */
-    private short scale(SplitMix64 noise, float quantDeviation) {
-        long random = noise.next();
-        float vary = 0.875f + (random >>> 56) / 1024f;
-        float scale = deviation / quantDeviation * vary;
+    private short scale(SplitMix64 rng, float quantDeviation) {
+        long random = rng.nextLong();
+        float jitter = 0.875f + (random >>> 56) / 1024f;
+        float scale = deviation / quantDeviation * jitter;
         return Float.floatToFloat16((random & 1) == 0 ? scale : -scale);
     }
 
-    private static void quants(ByteBuffer out, SplitMix64 noise, int count) {
+    private static void writeQuants(ByteBuffer out, SplitMix64 rng, int count) {
         for (int i = 0; i < count; i += Long.BYTES) {
-            out.putLong(noise.next());
+            out.putLong(rng.nextLong());
         }
     }
 
-    /**
-     * Subscale times (quant - 7.5): each subscale is its own minimum, the minima 7.5 times as big.
-     */
-    private void q4k(ByteBuffer out, SplitMix64 noise) {
+    /** Encodes subscale * (quant - 7.5): each minimum equals its subscale, and dmin is 7.5 * d. */
+    private void writeQ4K(ByteBuffer out, SplitMix64 rng) {
         float scale = deviation / (DEVIATION_4_BITS * MEAN_SUBSCALE);
         out.putShort(Float.floatToFloat16(scale));
-        out.putShort(Float.floatToFloat16(scale * MIDDLE_4_BITS));
-        long random = noise.next();
+        out.putShort(Float.floatToFloat16(scale * MEAN_4_BITS));
+        long random = rng.nextLong();
         int[] sub = new int[K_SUBSCALES];
         for (int i = 0; i < K_SUBSCALES; i++) {
             sub[i] = subscale(random >>> (i * Byte.SIZE));
@@ -121,13 +120,13 @@ final class RandomBlocks {
             packed[i + 8] = (byte) (low | low << 4);
         }
         out.put(packed);
-        quants(out, noise, 128);
+        writeQuants(out, rng, 128);
     }
 
-    private void q6k(ByteBuffer out, SplitMix64 noise) {
-        quants(out, noise, 192);
+    private void writeQ6K(ByteBuffer out, SplitMix64 rng) {
+        writeQuants(out, rng, 192);
         for (int i = 0; i < Q6_SUBSCALES; i += Long.BYTES) {
-            long random = noise.next();
+            long random = rng.nextLong();
             for (int j = 0; j < Long.BYTES; j++) {
                 int sub = subscale(random >>> (j * Byte.SIZE));
                 out.put((byte) ((random >>> (j * Byte.SIZE) & 0x80) == 0 ? sub : -sub));

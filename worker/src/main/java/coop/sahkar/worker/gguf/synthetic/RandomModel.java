@@ -11,21 +11,21 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * The shape of a model with random weights. The same shape and seed give the same file. Its weights
- * are scaled so that hidden states and logits stay of the order of 1; what it says means nothing.
+ * The shape of a model with random weights. The same shape and seed give the same file. Weights are
+ * scaled so that hidden states and logits stay on the order of 1; the output is meaningless.
  *
- * @param blocks how many
- * @param width floats of one hidden state
- * @param heads query heads of each block
- * @param kvHeads key and value heads of each block; divides {@code heads}
- * @param headLength floats of one head
- * @param feedForward floats between the two halves of a feed-forward part
- * @param vocabulary tokens; at least {@link RandomVocabulary#LEAST}
- * @param context positions it claims to be trained for
- * @param experts experts of each block; 0 for a dense model
- * @param expertsUsed experts a token goes through
- * @param type how matrices are stored; a matrix whose rows do not fit takes Q8_0 or F16
- * @param tied whether the embedding is the output matrix too
+ * @param blocks number of layers
+ * @param width floats per hidden state
+ * @param heads query heads per layer
+ * @param kvHeads key and value heads per layer; divides {@code heads}
+ * @param headLength floats per attention head
+ * @param feedForward hidden size of the feed-forward network
+ * @param vocabulary vocabulary size; at least {@link RandomVocabulary#MIN_SIZE}
+ * @param context declared training context length
+ * @param experts experts per layer; 0 for a dense model
+ * @param expertsUsed active experts per token
+ * @param type the type of matrices; one whose row length does not fit uses Q8_0 or F16
+ * @param tied whether the embedding is also the output matrix
  * @param seed of the weights
  */
 public record RandomModel(
@@ -43,7 +43,7 @@ public record RandomModel(
         TensorType type,
         boolean tied,
         long seed) {
-    /** The types random weights can be made in. */
+    /** The supported types for random weights. */
     public static final Set<TensorType> TYPES =
             Set.of(
                     TensorType.F32,
@@ -66,23 +66,23 @@ public record RandomModel(
                 "a size is not positive");
         require(kvHeads > 0 && heads % kvHeads == 0, "heads must be a multiple of kvHeads");
         require(
-                vocabulary >= RandomVocabulary.LEAST,
-                "the vocabulary needs at least " + RandomVocabulary.LEAST + " tokens");
+                vocabulary >= RandomVocabulary.MIN_SIZE,
+                "the vocabulary needs at least " + RandomVocabulary.MIN_SIZE + " tokens");
         require(
                 experts >= 0 && expertsUsed >= 0 && expertsUsed <= experts,
                 "no more experts can be used than there are");
     }
 
-    /** The presets of {@link #preset}, by name. */
+    /** The names that {@link #preset} accepts. */
     public static List<String> presets() {
         return List.of("160M", "1.1B");
     }
 
     /**
-     * A llama of a well-known shape: {@code 160M} (12 blocks, width 768) or {@code 1.1B} (22
-     * blocks, width 2048, grouped heads).
+     * A llama model with a well-known shape: {@code 160M} (12 layers, width 768) or {@code 1.1B}
+     * (22 layers, width 2048, grouped-query attention).
      *
-     * @throws IllegalArgumentException if there is no preset of that name
+     * @throws IllegalArgumentException if the preset is unknown
      */
     public static RandomModel preset(String name, TensorType type, long seed) {
         return switch (name) {
@@ -124,9 +124,7 @@ public record RandomModel(
         };
     }
 
-    /**
-     * A model of a few megabytes with every feature of its architecture; exact comparisons use it.
-     */
+    /** A model of a few megabytes with every feature of its architecture, for exact comparisons. */
     public static RandomModel small(Architecture architecture, TensorType type, long seed) {
         Set<ArchitectureTrait> traits = ArchitectureTrait.of(architecture);
         boolean moe = traits.contains(ArchitectureTrait.EXPERTS_ONLY);
@@ -134,7 +132,9 @@ public record RandomModel(
         boolean grouped = architecture != Architecture.OLMO2;
         return new RandomModel(
                 architecture,
-                RandomRecurrentBlocks.in(traits) ? 3 * RandomRecurrentBlocks.TURN : blocks,
+                RandomRecurrentBlocks.isHybrid(traits)
+                        ? 3 * RandomRecurrentBlocks.ATTENTION_INTERVAL
+                        : blocks,
                 TEST_WIDTH,
                 TEST_HEADS,
                 grouped ? 2 : TEST_HEADS,
@@ -166,7 +166,7 @@ public record RandomModel(
         return copy(blocks, vocabulary, experts, expertsUsed, newTied);
     }
 
-    /** Writes the model, through one small buffer. */
+    /** Writes the model, streaming it through a small buffer. */
     public void write(Path target, ProgressListener progress) throws IOException {
         List<RandomTensor> tensors = RandomArchitecture.tensors(this);
         GgufLayout layout =
@@ -195,9 +195,9 @@ public record RandomModel(
                 seed);
     }
 
-    private static void require(boolean right, String problem) {
-        if (!right) {
-            throw new IllegalArgumentException(problem);
+    private static void require(boolean condition, String message) {
+        if (!condition) {
+            throw new IllegalArgumentException(message);
         }
     }
 }

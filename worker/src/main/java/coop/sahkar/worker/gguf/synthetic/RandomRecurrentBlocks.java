@@ -9,12 +9,12 @@ import java.util.List;
 import java.util.Set;
 import java.util.function.IntUnaryOperator;
 
-/** The blocks of a hybrid model that keep a running state and have no attention. */
+/** Generates the recurrent layers of a random hybrid model, which have no attention. */
 final class RandomRecurrentBlocks {
-    /** So many blocks after each other have attention once. */
-    static final int TURN = 4;
+    /** One in this many consecutive layers has attention. */
+    static final int ATTENTION_INTERVAL = 4;
 
-    /** Positions that a convolution sees. */
+    /** Convolution kernel size in positions. */
     private static final int KERNEL = 4;
 
     private static final int SHORT_KERNEL = 3;
@@ -26,8 +26,8 @@ final class RandomRecurrentBlocks {
     private final Set<ArchitectureTrait> traits;
     private final long width;
 
-    /** Floats of one row of a state. */
-    private final long length;
+    /** Floats per row of the recurrent state. */
+    private final long stateSize;
 
     private final long heads;
 
@@ -37,66 +37,68 @@ final class RandomRecurrentBlocks {
         this.model = model;
         this.traits = traits;
         this.width = model.width();
-        this.length = model.headLength();
-        this.heads = traits.contains(ArchitectureTrait.MAMBA) ? 2 * width / length : 2L * GROUPS;
+        this.stateSize = model.headLength();
+        this.heads = traits.contains(ArchitectureTrait.MAMBA) ? 2 * width / stateSize : 2L * GROUPS;
     }
 
-    /** Whether models with such traits keep any. */
-    static boolean in(Set<ArchitectureTrait> traits) {
+    /** True if models with these traits have recurrent layers. */
+    static boolean isHybrid(Set<ArchitectureTrait> traits) {
         return traits.contains(ArchitectureTrait.DELTA_NET)
                 || traits.contains(ArchitectureTrait.SHORT_CONVOLUTION)
                 || traits.contains(ArchitectureTrait.MAMBA);
     }
 
-    /** Whether a block keeps one. */
-    boolean has(int block) {
-        return in(traits) && block % TURN != TURN - 1 && !feedsForwardOnly(block);
+    boolean isRecurrent(int block) {
+        return isHybrid(traits)
+                && block % ATTENTION_INTERVAL != ATTENTION_INTERVAL - 1
+                && !isFeedForwardOnly(block);
     }
 
-    /** Whether a block has nothing but a feed-forward part. */
-    boolean feedsForwardOnly(int block) {
-        return traits.contains(ArchitectureTrait.SINGLE) && block % TURN == 1;
+    boolean isFeedForwardOnly(int block) {
+        return traits.contains(ArchitectureTrait.SINGLE_SUBLAYER)
+                && block % ATTENTION_INTERVAL == 1;
     }
 
-    void keys(MetadataBuilder keys, String prefix) {
-        if (!in(traits)) {
+    void putKeys(MetadataBuilder metadata, String prefix) {
+        if (!isHybrid(traits)) {
             return;
         }
         if (traits.contains(ArchitectureTrait.SHORT_CONVOLUTION)) {
-            keys.u32(prefix + "shortconv.l_cache", SHORT_KERNEL);
+            metadata.u32(prefix + "shortconv.l_cache", SHORT_KERNEL);
         } else {
-            keys.u32(prefix + "ssm.conv_kernel", KERNEL)
-                    .u32(prefix + "ssm.inner_size", heads * length)
-                    .u32(prefix + "ssm.state_size", length)
+            metadata.u32(prefix + "ssm.conv_kernel", KERNEL)
+                    .u32(prefix + "ssm.inner_size", heads * stateSize)
+                    .u32(prefix + "ssm.state_size", stateSize)
                     .u32(prefix + "ssm.time_step_rank", heads)
                     .u32(prefix + "ssm.group_count", GROUPS);
         }
         if (traits.contains(ArchitectureTrait.DELTA_NET)) {
-            keys.u32(prefix + "full_attention_interval", TURN);
+            metadata.u32(prefix + "full_attention_interval", ATTENTION_INTERVAL);
             return;
         }
-        each(
-                keys,
+        putPerBlock(
+                metadata,
                 prefix + "attention.head_count_kv",
-                block -> block % TURN == TURN - 1 ? model.kvHeads() : 0);
-        if (traits.contains(ArchitectureTrait.SINGLE)) {
-            each(
-                    keys,
+                block ->
+                        block % ATTENTION_INTERVAL == ATTENTION_INTERVAL - 1 ? model.kvHeads() : 0);
+        if (traits.contains(ArchitectureTrait.SINGLE_SUBLAYER)) {
+            putPerBlock(
+                    metadata,
                     prefix + "feed_forward_length",
-                    block -> feedsForwardOnly(block) ? model.feedForward() : 0);
+                    block -> isFeedForwardOnly(block) ? model.feedForward() : 0);
         }
     }
 
-    private void each(MetadataBuilder keys, String key, IntUnaryOperator value) {
+    private void putPerBlock(MetadataBuilder metadata, String key, IntUnaryOperator value) {
         List<MetadataValue> values = new ArrayList<>();
         for (int block = 0; block < model.blocks(); block++) {
             values.add(new MetadataValue.IntValue(ValueType.U32, value.applyAsInt(block)));
         }
-        keys.sequence(key, ValueType.U32, values);
+        metadata.array(key, ValueType.U32, values);
     }
 
-    /** What stands in such a block in place of attention. */
-    void tensors(String prefix) {
+    /** Adds the tensors that replace attention in a recurrent layer. */
+    void addTensors(String prefix) {
         architecture.norm(prefix + "attn_norm", width);
         if (traits.contains(ArchitectureTrait.SHORT_CONVOLUTION)) {
             convolution(prefix + "shortconv.conv.weight", SHORT_KERNEL, width);
@@ -110,38 +112,38 @@ final class RandomRecurrentBlocks {
     }
 
     private void deltaNet(String prefix) {
-        long values = heads * length;
-        long mixed = 2 * GROUPS * length + values;
-        architecture.matrix(prefix + "attn_qkv.weight", width, mixed);
+        long values = heads * stateSize;
+        long convChannels = 2 * GROUPS * stateSize + values;
+        architecture.matrix(prefix + "attn_qkv.weight", width, convChannels);
         architecture.matrix(prefix + "attn_gate.weight", width, values);
-        convolution(prefix + "ssm_conv1d.weight", KERNEL, mixed);
+        convolution(prefix + "ssm_conv1d.weight", KERNEL, convChannels);
         architecture.bias(prefix + "ssm_dt.bias", heads);
-        architecture.plain(prefix + "ssm_a", -1, DEVIATION / 2, List.of(heads));
+        architecture.f32Tensor(prefix + "ssm_a", -1, DEVIATION / 2, List.of(heads));
         if (model.architecture() == Architecture.QWEN3NEXT) {
             architecture.matrix(prefix + "ssm_ba.weight", width, 2 * heads);
         } else {
             architecture.matrix(prefix + "ssm_beta.weight", width, heads);
             architecture.matrix(prefix + "ssm_alpha.weight", width, heads);
         }
-        architecture.norm(prefix + "ssm_norm", length);
+        architecture.norm(prefix + "ssm_norm", stateSize);
         architecture.matrix(prefix + "ssm_out.weight", values, width);
     }
 
     private void mamba(String prefix) {
-        long values = heads * length;
-        long mixed = values + 2 * GROUPS * length;
-        architecture.matrix(prefix + "ssm_in.weight", width, values + mixed + heads);
-        convolution(prefix + "ssm_conv1d.weight", KERNEL, mixed);
-        architecture.bias(prefix + "ssm_conv1d.bias", mixed);
+        long values = heads * stateSize;
+        long convChannels = values + 2 * GROUPS * stateSize;
+        architecture.matrix(prefix + "ssm_in.weight", width, values + convChannels + heads);
+        convolution(prefix + "ssm_conv1d.weight", KERNEL, convChannels);
+        architecture.bias(prefix + "ssm_conv1d.bias", convChannels);
         architecture.bias(prefix + "ssm_dt.bias", heads);
-        architecture.plain(prefix + "ssm_a", -1, DEVIATION / 2, List.of(1L, heads));
-        architecture.plain(prefix + "ssm_d", 1, DEVIATION, List.of(1L, heads));
+        architecture.f32Tensor(prefix + "ssm_a", -1, DEVIATION / 2, List.of(1L, heads));
+        architecture.f32Tensor(prefix + "ssm_d", 1, DEVIATION, List.of(1L, heads));
         List<Long> norm = List.of(values / GROUPS, (long) GROUPS);
-        architecture.plain(prefix + "ssm_norm.weight", 1, DEVIATION / 2, norm);
+        architecture.f32Tensor(prefix + "ssm_norm.weight", 1, DEVIATION / 2, norm);
         architecture.matrix(prefix + "ssm_out.weight", values, width);
     }
 
-    private void convolution(String name, long positions, long channels) {
-        architecture.plain(name, 0, DEVIATION, List.of(positions, channels));
+    private void convolution(String name, long kernelSize, long channels) {
+        architecture.f32Tensor(name, 0, DEVIATION, List.of(kernelSize, channels));
     }
 }

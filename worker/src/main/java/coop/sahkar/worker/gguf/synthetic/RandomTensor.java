@@ -7,8 +7,7 @@ import java.util.List;
 /**
  * A tensor to be filled with normally distributed numbers.
  *
- * @param mean of the numbers
- * @param deviation of the numbers, their standard deviation
+ * @param deviation the standard deviation
  */
 record RandomTensor(String name, TensorType type, List<Long> shape, float mean, float deviation) {
     RandomTensor {

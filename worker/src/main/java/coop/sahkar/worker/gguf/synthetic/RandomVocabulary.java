@@ -10,20 +10,20 @@ import java.util.Locale;
 import java.util.Set;
 
 /**
- * A vocabulary of any size that can say any text: the special tokens, a token for each byte, the
- * printable ASCII characters, then made-up words of growing length.
+ * Generates a vocabulary of any size that can encode any text: the special tokens, a token for each
+ * byte, the printable ASCII characters, then made-up words of increasing length.
  */
 final class RandomVocabulary {
-    private static final int SPECIALS = 3;
-    private static final int BYTES = 256;
+    private static final int SPECIAL_TOKENS = 3;
+    private static final int BYTE_TOKENS = 256;
     private static final char WORD_START = '▁';
     private static final String CONSONANTS = "kstnhmrlgdbpvjy";
     private static final String VOWELS = "aeiou";
 
     /** Special tokens, bytes, and the characters from space to tilde. */
-    static final int LEAST = SPECIALS + BYTES + ('~' - ' ' + 1);
+    static final int MIN_SIZE = SPECIAL_TOKENS + BYTE_TOKENS + ('~' - ' ' + 1);
 
-    /** Kinds of token, by llama.cpp's numbers. */
+    /** llama.cpp's token type ids. */
     private static final int NORMAL = 1;
 
     private static final int UNKNOWN = 2;
@@ -36,18 +36,19 @@ final class RandomVocabulary {
         List<String> tokens = tokens(size);
         List<MetadataValue> texts = new ArrayList<>();
         List<MetadataValue> scores = new ArrayList<>();
-        List<MetadataValue> kinds = new ArrayList<>();
+        List<MetadataValue> types = new ArrayList<>();
         for (int id = 0; id < size; id++) {
             texts.add(new MetadataValue.StringValue(tokens.get(id)));
             scores.add(
-                    new MetadataValue.FloatValue(ValueType.F32, id < SPECIALS + BYTES ? 0 : -id));
-            kinds.add(new MetadataValue.IntValue(ValueType.I32, kind(id)));
+                    new MetadataValue.FloatValue(
+                            ValueType.F32, id < SPECIAL_TOKENS + BYTE_TOKENS ? 0 : -id));
+            types.add(new MetadataValue.IntValue(ValueType.I32, tokenType(id)));
         }
         metadata.text("tokenizer.ggml.model", "llama")
                 .text("tokenizer.ggml.pre", "default")
-                .sequence("tokenizer.ggml.tokens", ValueType.STRING, texts)
-                .sequence("tokenizer.ggml.scores", ValueType.F32, scores)
-                .sequence("tokenizer.ggml.token_type", ValueType.I32, kinds)
+                .array("tokenizer.ggml.tokens", ValueType.STRING, texts)
+                .array("tokenizer.ggml.scores", ValueType.F32, scores)
+                .array("tokenizer.ggml.token_type", ValueType.I32, types)
                 .u32("tokenizer.ggml.bos_token_id", 1)
                 .u32("tokenizer.ggml.eos_token_id", 2)
                 .u32("tokenizer.ggml.unknown_token_id", 0)
@@ -56,19 +57,19 @@ final class RandomVocabulary {
                 .flag("tokenizer.ggml.add_space_prefix", false);
     }
 
-    private static int kind(int id) {
+    private static int tokenType(int id) {
         if (id == 0) {
             return UNKNOWN;
         }
-        if (id < SPECIALS) {
+        if (id < SPECIAL_TOKENS) {
             return CONTROL;
         }
-        return id < SPECIALS + BYTES ? BYTE : NORMAL;
+        return id < SPECIAL_TOKENS + BYTE_TOKENS ? BYTE : NORMAL;
     }
 
     private static List<String> tokens(int size) {
         Set<String> tokens = new LinkedHashSet<>(List.of("<unk>", "<s>", "</s>"));
-        for (int i = 0; i < BYTES; i++) {
+        for (int i = 0; i < BYTE_TOKENS; i++) {
             tokens.add(String.format(Locale.ROOT, "<0x%02X>", i));
         }
         tokens.add(String.valueOf(WORD_START));
@@ -81,17 +82,17 @@ final class RandomVocabulary {
         return List.copyOf(tokens);
     }
 
-    /** The word of that number: its digits, each written as a syllable. */
+    /** Maps a number to a word by writing each of its digits as a syllable. */
     private static String word(int number) {
         int syllables = CONSONANTS.length() * VOWELS.length();
         StringBuilder word = new StringBuilder();
-        int rest = number;
+        int remaining = number;
         do {
-            int digit = rest % syllables;
+            int digit = remaining % syllables;
             word.append(CONSONANTS.charAt(digit % CONSONANTS.length()));
             word.append(VOWELS.charAt(digit / CONSONANTS.length()));
-            rest = rest / syllables - 1;
-        } while (rest >= 0);
+            remaining = remaining / syllables - 1;
+        } while (remaining >= 0);
         return word.toString();
     }
 }

@@ -5,13 +5,12 @@ import java.nio.ByteBuffer;
 import java.util.List;
 
 /**
- * The data of random tensors. A tensor is made in cells, each from its own seed, so that any part
- * of it can be had without what comes before.
+ * Generates the data of random tensors in independently seeded chunks, which allows random access.
  */
 final class RandomWeights implements GgufWriter.TensorData {
-    private static final int CELL_BYTES = 1 << 15;
+    private static final int CHUNK_BYTES = 1 << 15;
     private static final long TENSOR_STRIDE = 0x9E37_79B9_7F4A_7C15L;
-    private static final long CELL_STRIDE = 0xD1B5_4A32_D192_ED03L;
+    private static final long CHUNK_STRIDE = 0xD1B5_4A32_D192_ED03L;
 
     private final List<RandomTensor> tensors;
     private final long seed;
@@ -25,18 +24,18 @@ final class RandomWeights implements GgufWriter.TensorData {
     public boolean fill(int index, long offset, ByteBuffer destination) {
         RandomTensor tensor = tensors.get(index);
         int blockBytes = tensor.type().blockBytes();
-        int cellBytes = Math.max(1, CELL_BYTES / blockBytes) * blockBytes;
-        byte[] cell = new byte[cellBytes];
+        int chunkBytes = Math.max(1, CHUNK_BYTES / blockBytes) * blockBytes;
+        byte[] chunk = new byte[chunkBytes];
         RandomBlocks blocks = new RandomBlocks(tensor);
-        long at = offset;
+        long position = offset;
         while (destination.hasRemaining()) {
-            long number = at / cellBytes;
-            long cellSeed = seed + (index + 1) * TENSOR_STRIDE + number * CELL_STRIDE;
-            blocks.fill(cell, new SplitMix64(cellSeed));
-            int start = (int) (at % cellBytes);
-            int part = Math.min(destination.remaining(), cellBytes - start);
-            destination.put(cell, start, part);
-            at += part;
+            long chunkIndex = position / chunkBytes;
+            long chunkSeed = seed + (index + 1) * TENSOR_STRIDE + chunkIndex * CHUNK_STRIDE;
+            blocks.fill(chunk, new SplitMix64(chunkSeed));
+            int start = (int) (position % chunkBytes);
+            int length = Math.min(destination.remaining(), chunkBytes - start);
+            destination.put(chunk, start, length);
+            position += length;
         }
         return true;
     }

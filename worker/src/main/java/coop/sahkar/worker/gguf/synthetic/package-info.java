@@ -1,4 +1,4 @@
-/** Models with random weights, for measuring and for tests: any shape, in seconds. */
+/** Generates models of any shape with random weights in seconds, for benchmarks and tests. */
 @NullMarked
 package coop.sahkar.worker.gguf.synthetic;
 

@@ -70,7 +70,7 @@ class RandomModelTest {
                         .withVocabulary(20_000);
         try (GgufFile file = GgufFile.open(write(model, "m.gguf"))) {
             List<MetadataValue> tokens =
-                    file.metadata().sequence("tokenizer.ggml.tokens").orElseThrow().items();
+                    file.metadata().array("tokenizer.ggml.tokens").orElseThrow().items();
             Set<MetadataValue> distinct = new HashSet<>(tokens);
             assertThat(tokens).hasSize(20_000);
             assertThat(distinct).hasSize(20_000);
