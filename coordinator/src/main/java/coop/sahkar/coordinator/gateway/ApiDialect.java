@@ -37,7 +37,7 @@ enum ApiDialect {
     OLLAMA {
         @Override
         HttpResponse errorResponse(Problem problem) {
-            return OllamaFormat.toErrorResponse(problem);
+            return OllamaErrors.response(problem);
         }
 
         @Override

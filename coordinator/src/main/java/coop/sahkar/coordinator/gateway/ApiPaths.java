@@ -5,10 +5,22 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Aliases of the API's paths. Some clients append {@code /v1} to a base URL that already ends with
- * it, others omit it or add a trailing slash. Each endpoint is served at all these variants.
+ * The API's paths and their aliases. Some clients append {@code /v1} to a base URL that already
+ * ends with it, others omit it or add a trailing slash. Each endpoint is served at all these
+ * variants.
  */
 final class ApiPaths {
+    static final String POOL = "/v1/pool";
+    static final String MACHINES = "/v1/pool/machines";
+    static final String EVENTS = "/v1/pool/events";
+
+    /** The fill-in-the-middle endpoint. */
+    static final String INFILL = "/infill";
+
+    /** The paths at which other servers offer reranking. */
+    static final List<String> RERANK =
+            List.of("/rerank", "/reranking", "/v1/rerank", "/v1/reranking");
+
     private static final String VERSION = "/v1";
     private static final String OLLAMA = "/api/";
 
@@ -30,7 +42,7 @@ final class ApiPaths {
                     "/apply-template",
                     "/completion",
                     "/embedding",
-                    LlamaServerService.INFILL,
+                    INFILL,
                     "/props");
 
     private ApiPaths() {}
@@ -72,6 +84,6 @@ final class ApiPaths {
         return canonicalPath.startsWith(VERSION + "/")
                 || canonicalPath.startsWith(OLLAMA)
                 || LLAMA_SERVER.contains(canonicalPath)
-                || RerankService.PATHS.contains(canonicalPath);
+                || RERANK.contains(canonicalPath);
     }
 }

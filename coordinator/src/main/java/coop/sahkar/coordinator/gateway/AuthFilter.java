@@ -16,12 +16,7 @@ import java.util.Set;
  */
 final class AuthFilter extends SimpleDecoratingHttpService {
     private static final Set<String> PUBLIC_PATHS =
-            Set.of(
-                    "/v1/policy",
-                    "/api/version",
-                    PoolRoutes.POOL,
-                    PoolRoutes.MACHINES,
-                    PoolRoutes.EVENTS);
+            Set.of("/v1/policy", "/api/version", ApiPaths.POOL, ApiPaths.MACHINES, ApiPaths.EVENTS);
 
     private final ApiKeyAuthenticator authenticator;
 

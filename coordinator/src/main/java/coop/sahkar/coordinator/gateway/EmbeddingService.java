@@ -90,7 +90,7 @@ final class EmbeddingService extends JsonService {
                                     texts -> embed(request.withTexts(texts), caller, formatter)));
         } catch (InvalidRequestException refused) {
             return ollama
-                    ? OllamaFormat.toErrorResponse(refused.problem())
+                    ? OllamaErrors.response(refused.problem())
                     : OpenAiErrors.response(refused.problem());
         }
     }
@@ -110,7 +110,7 @@ final class EmbeddingService extends JsonService {
                 request.extractor(),
                 caller,
                 formatter,
-                ollama ? OllamaFormat::toErrorResponse : OpenAiErrors::response);
+                ollama ? OllamaErrors::response : OpenAiErrors::response);
     }
 
     private static HttpResponse openAiResponse(EmbeddingBatch.Result result, boolean base64) {

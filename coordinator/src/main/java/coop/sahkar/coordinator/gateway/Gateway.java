@@ -333,9 +333,9 @@ public final class Gateway implements AutoCloseable {
     }
 
     private static void mountPool(ServerBuilder builder, PoolRoutes routes) {
-        get(builder, PoolRoutes.POOL, (context, _) -> routes.pool(context));
-        get(builder, PoolRoutes.MACHINES, (context, _) -> routes.machines(context));
-        get(builder, PoolRoutes.EVENTS, (context, _) -> routes.events(context));
+        get(builder, ApiPaths.POOL, (context, _) -> routes.pool(context));
+        get(builder, ApiPaths.MACHINES, (context, _) -> routes.machines(context));
+        get(builder, ApiPaths.EVENTS, (context, _) -> routes.events(context));
     }
 
     /** Mounts llama-server's endpoints beyond the OpenAI API. */
@@ -361,8 +361,8 @@ public final class Gateway implements AutoCloseable {
         post(builder, "/embedding", new EmbeddingService(inference, EmbeddingService.Format.LLAMA));
         LlamaServerService llama = new LlamaServerService(pool, inference);
         post(builder, "/completion", llama);
-        post(builder, LlamaServerService.INFILL, llama);
-        RerankService.PATHS.forEach(path -> post(builder, path, new RerankService(inference)));
+        post(builder, ApiPaths.INFILL, llama);
+        ApiPaths.RERANK.forEach(path -> post(builder, path, new RerankService(inference)));
         // lm-evaluation-harness checks for this before it tokenizes
         get(builder, "/tokenizer_info", (_, _) -> Json.response(200, Json.object()));
         get(builder, "/props", (context, _) -> llama.properties(context));

@@ -42,8 +42,8 @@ final class GrpcResponseFormat {
         return builder.build();
     }
 
-    private static List<ToolReader.Tool> readTools(Chat chat) {
-        List<ToolReader.Tool> offered = new ArrayList<>();
+    private static List<Tool> readTools(Chat chat) {
+        List<Tool> offered = new ArrayList<>();
         Set<String> names = new HashSet<>();
         for (int i = 0; i < Math.min(chat.getToolsCount(), Limits.MAX_TOOLS); i++) {
             ChatTool tool = chat.getTools(i);
@@ -58,7 +58,7 @@ final class GrpcResponseFormat {
                             ? null
                             : parseSchema(tool.getParameters(), path + ".parameters");
             offered.add(
-                    new ToolReader.Tool(
+                    new Tool(
                             path,
                             tool.getName(),
                             tool.getDescription(),

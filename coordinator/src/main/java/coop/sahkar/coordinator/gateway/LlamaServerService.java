@@ -17,9 +17,6 @@ final class LlamaServerService extends JsonService {
     private static final Map<String, Double> DEFAULTS =
             Map.of("temperature", 0.8, "top_k", 40.0, "top_p", 0.95, "min_p", 0.05);
 
-    /** The fill-in-the-middle endpoint. */
-    static final String INFILL = "/infill";
-
     private static final List<String> COPIED_FIELDS =
             List.of(
                     "model",
@@ -48,7 +45,7 @@ final class LlamaServerService extends JsonService {
                             .runner()
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
-            boolean infill = ApiPaths.canonical(context.path()).equals(INFILL);
+            boolean infill = ApiPaths.canonical(context.path()).equals(ApiPaths.INFILL);
             OpenAiRequest request =
                     OpenAiRequest.validated(
                             new JsonFields(toOpenAi(fields, infill)),

@@ -46,18 +46,6 @@ final class OllamaFormat implements ApiFormat {
         this.rules = rules;
     }
 
-    /** Returns an error in Ollama's format, with {@code Retry-After} for retryable problems. */
-    static HttpResponse toErrorResponse(Problem problem) {
-        return HttpResponse.of(
-                OpenAiErrors.headers(problem), HttpData.wrap(Json.bytes(errorJson(problem))));
-    }
-
-    private static ObjectNode errorJson(Problem problem) {
-        ObjectNode json = Json.object();
-        json.put("error", problem.message());
-        return json;
-    }
-
     /** The response to a request without a prompt, which only loads or unloads the model. */
     HttpResponse loadResponse(boolean unload) {
         ObjectNode json = line("");
@@ -150,7 +138,7 @@ final class OllamaFormat implements ApiFormat {
 
     @Override
     public HttpData errorEvent(Problem problem) {
-        return toNdjson(errorJson(problem));
+        return toNdjson(OllamaErrors.json(problem));
     }
 
     @Override
@@ -171,7 +159,7 @@ final class OllamaFormat implements ApiFormat {
 
     @Override
     public HttpResponse errorResponse(Problem problem) {
-        return toErrorResponse(problem);
+        return OllamaErrors.response(problem);
     }
 
     private ObjectNode line(String text) {

@@ -55,7 +55,7 @@ final class OllamaService extends JsonService {
                 case CHAT, GENERATE -> generate(fields, model, context);
             };
         } catch (InvalidRequestException invalid) {
-            return OllamaFormat.toErrorResponse(invalid.problem());
+            return OllamaErrors.response(invalid.problem());
         }
     }
 

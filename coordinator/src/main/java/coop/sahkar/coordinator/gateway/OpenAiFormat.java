@@ -11,7 +11,6 @@ import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Started;
-import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -20,8 +19,6 @@ import tools.jackson.databind.node.ObjectNode;
 /** Writes completions in OpenAI's format; streams are server-sent events. */
 final class OpenAiFormat implements ApiFormat {
     private static final HttpData DONE = HttpData.ofUtf8("data: [DONE]\n\n");
-    private static final byte[] DATA_PREFIX = "data: ".getBytes(StandardCharsets.UTF_8);
-    private static final byte[] EVENT_END = "\n\n".getBytes(StandardCharsets.UTF_8);
 
     private final int[] textOffsets;
     private final @Nullable CallRules rules;
@@ -212,15 +209,6 @@ final class OpenAiFormat implements ApiFormat {
     }
 
     private static HttpData event(ObjectNode json) {
-        return event(Json.bytes(json));
-    }
-
-    /** Frames JSON as a server-sent event. */
-    static HttpData event(byte[] body) {
-        byte[] frame = new byte[DATA_PREFIX.length + body.length + EVENT_END.length];
-        System.arraycopy(DATA_PREFIX, 0, frame, 0, DATA_PREFIX.length);
-        System.arraycopy(body, 0, frame, DATA_PREFIX.length, body.length);
-        System.arraycopy(EVENT_END, 0, frame, DATA_PREFIX.length + body.length, EVENT_END.length);
-        return HttpData.wrap(frame);
+        return ServerSentEvents.event(Json.bytes(json));
     }
 }

@@ -234,7 +234,7 @@ final class PoolMonitor implements AutoCloseable {
                 new WorkerListing(
                         status, id -> names.displayName(id, visibility), eventLog::sinceMillis);
         byte[] json = Json.bytes(fields);
-        return new Snapshot(HttpData.wrap(json), OpenAiFormat.event(json), machines);
+        return new Snapshot(HttpData.wrap(json), ServerSentEvents.event(json), machines);
     }
 
     private Map<String, Object> eventFields(PoolEventLog.Event event, PageVisibility visibility) {

@@ -8,9 +8,6 @@ import java.util.function.Function;
 
 /** The HTTP endpoints behind the pool dashboard, also available to third-party pages. */
 final class PoolRoutes {
-    static final String POOL = "/v1/pool";
-    static final String MACHINES = "/v1/pool/machines";
-    static final String EVENTS = "/v1/pool/events";
 
     private final PoolMonitor monitor;
     private final VisibilityPolicy visibilityRules;

@@ -58,7 +58,7 @@ final class ProgressEvents {
                 ObjectNode json = progress("reading");
                 json.put("done", event.getPrefilled().getPositions());
                 json.put("total", promptTokens);
-                yield List.of(OpenAiFormat.event(Json.bytes(json)));
+                yield List.of(ServerSentEvents.event(Json.bytes(json)));
             }
             case DELTA, FINISHED, FAILED, LEAVING, EVENT_NOT_SET -> List.of();
         };
@@ -79,7 +79,7 @@ final class ProgressEvents {
                     .add(stage.getSpan().getFirst())
                     .add(stage.getSpan().getEnd());
         }
-        return List.of(OpenAiFormat.event(Json.bytes(json)));
+        return List.of(ServerSentEvents.event(Json.bytes(json)));
     }
 
     /**
@@ -90,11 +90,12 @@ final class ProgressEvents {
     HttpData waitingEvent(String reason) {
         int queuePosition = run == null ? 0 : admission.queuePosition(run);
         if (queuePosition > 0) {
-            return OpenAiFormat.event(Json.bytes(progress("waiting").put("place", queuePosition)));
+            return ServerSentEvents.event(
+                    Json.bytes(progress("waiting").put("place", queuePosition)));
         }
         return reason.isEmpty()
                 ? ApiFormat.pingComment(reason)
-                : OpenAiFormat.event(Json.bytes(progress("mending")));
+                : ServerSentEvents.event(Json.bytes(progress("mending")));
     }
 
     private static ObjectNode progress(String state) {

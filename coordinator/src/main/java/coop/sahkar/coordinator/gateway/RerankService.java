@@ -28,9 +28,6 @@ import tools.jackson.databind.node.ObjectNode;
  * reranker works well.
  */
 final class RerankService extends JsonService {
-    /** The paths at which other servers offer reranking. */
-    static final List<String> PATHS =
-            List.of("/rerank", "/reranking", "/v1/rerank", "/v1/reranking");
 
     private static final String SYSTEM_PROMPT =
             "Judge whether the Document meets the requirements based on the Query and the Instruct"

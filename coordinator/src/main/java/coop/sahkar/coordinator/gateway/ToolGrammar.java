@@ -49,7 +49,7 @@ final class ToolGrammar {
      * @param textGrammar the grammar of the text; empty if the response must be a tool call
      * @throws InvalidRequestException naming what is unsupported
      */
-    static String of(List<ToolReader.Tool> tools, boolean parallel, String textGrammar) {
+    static String of(List<Tool> tools, boolean parallel, String textGrammar) {
         ToolGrammar builder = new ToolGrammar(false);
         builder.addAll(tools, parallel, textGrammar);
         if (builder.isTooLarge()) {
@@ -59,7 +59,7 @@ final class ToolGrammar {
         return builder.build();
     }
 
-    private void addAll(List<ToolReader.Tool> tools, boolean parallel, String textGrammar) {
+    private void addAll(List<Tool> tools, boolean parallel, String textGrammar) {
         add(ROOT + (textGrammar.isEmpty() ? "calls" : "calls | form"));
         addCalls(tools, parallel);
         if (!textGrammar.isEmpty()) {
@@ -73,7 +73,7 @@ final class ToolGrammar {
      * @return empty if the grammar would be too large; calls are then unconstrained
      * @throws InvalidRequestException naming what is unsupported
      */
-    static String withFreeText(List<ToolReader.Tool> tools, boolean parallel) {
+    static String withFreeText(List<Tool> tools, boolean parallel) {
         ToolGrammar builder = new ToolGrammar(false);
         builder.add(ROOT + (parallel ? CallSyntax.FREE : CallSyntax.FREE_ONE));
         builder.addCalls(tools, true);
@@ -91,7 +91,7 @@ final class ToolGrammar {
         return builder.isTooLarge() ? "" : builder.render();
     }
 
-    private void addCalls(List<ToolReader.Tool> tools, boolean parallel) {
+    private void addCalls(List<Tool> tools, boolean parallel) {
         String moreCalls =
                 "(%s call){0,%d} ".formatted(CallSyntax.BETWEEN, GatewayLimits.MAX_TOOL_CALLS - 1);
         add(
@@ -105,7 +105,7 @@ final class ToolGrammar {
                 "call ::= %s (%s) %s"
                         .formatted(CallSyntax.BEGIN, String.join(" | ", names), CallSyntax.END));
         for (int i = 0; i < tools.size(); i++) {
-            ToolReader.Tool tool = tools.get(i);
+            Tool tool = tools.get(i);
             add(
                     "%s ::= \"{\\\"name\\\": \\\"%s\\\"\" %s args-%d \"}\""
                             .formatted(names.get(i), tool.name(), CallSyntax.KEY, i));
@@ -114,7 +114,7 @@ final class ToolGrammar {
     }
 
     /** An unsupported schema is rejected for a strict tool, and relaxed for any other. */
-    private String argumentsGrammar(ToolReader.Tool tool, String prefix) {
+    private String argumentsGrammar(Tool tool, String prefix) {
         if (tool.parameters() == null) {
             return ROOT + "\"{}\"";
         }

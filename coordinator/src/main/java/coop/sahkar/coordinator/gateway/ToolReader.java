@@ -59,28 +59,6 @@ final class ToolReader {
         }
     }
 
-    /**
-     * One function tool.
-     *
-     * @param path its path in the request
-     * @param parameters the JSON schema of its arguments; null if it takes none
-     * @param strict whether the schema must be enforced in full
-     */
-    record Tool(
-            String path,
-            String name,
-            String description,
-            @Nullable ObjectNode parameters,
-            boolean strict) {
-        ChatTool toWire() {
-            return ChatTool.newBuilder()
-                    .setName(name)
-                    .setDescription(description)
-                    .setParameters(parameters == null ? "" : Json.write(parameters))
-                    .build();
-        }
-    }
-
     private ToolReader() {}
 
     /**

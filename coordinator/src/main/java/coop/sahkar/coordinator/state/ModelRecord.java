@@ -22,6 +22,9 @@ public record ModelRecord(
         long publishedAtMillis,
         long withdrawnAtMillis,
         String draftModelId) {
+    /** The maximum number of sources per model. */
+    public static final int MAX_SOURCES = 64;
+
     public ModelRecord {
         sources = List.copyOf(sources);
     }
@@ -75,7 +78,7 @@ public record ModelRecord(
             return newSources;
         }
         return Stream.concat(newSources.stream(), sources.stream().filter(ModelRecord::isWebSource))
-                .limit(Math.max(newSources.size(), Transition.MAX_SOURCES))
+                .limit(Math.max(newSources.size(), MAX_SOURCES))
                 .toList();
     }
 

@@ -48,9 +48,6 @@ public final class Transition {
 
     public static final int MAX_MODELS = 1000;
 
-    /** The maximum number of sources per model. */
-    public static final int MAX_SOURCES = 64;
-
     /** Each coordinator has one ticket signing key. */
     public static final int MAX_TICKET_KEYS = 64;
 
@@ -186,10 +183,10 @@ public final class Transition {
                     "min_stages is %s but must lie between 0 and %s"
                             .formatted(publish.minStages(), Limits.MAX_STAGES));
         }
-        if (publish.sources().isEmpty() || publish.sources().size() > MAX_SOURCES) {
+        if (publish.sources().isEmpty() || publish.sources().size() > ModelRecord.MAX_SOURCES) {
             return Optional.of(
                     "a model needs 1 to %s sources where its bytes can be had, not %s"
-                            .formatted(MAX_SOURCES, publish.sources().size()));
+                            .formatted(ModelRecord.MAX_SOURCES, publish.sources().size()));
         }
         for (String source : publish.sources()) {
             if (source.length() > Limits.MAX_ENDPOINT

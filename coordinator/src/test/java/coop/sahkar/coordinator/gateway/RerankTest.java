@@ -41,7 +41,7 @@ class RerankTest {
     void theBestDocumentComesFirst() {
         ScriptedHead head = fixture.head("a", judging());
         String body = "\"query\":\"Wet?\",\"documents\":[\"sun\",{\"text\":\"rain\"},\"wind\"]";
-        for (String path : RerankService.PATHS) {
+        for (String path : ApiPaths.RERANK) {
             JsonNode json = ranked(path, body + ",\"return_documents\":true,\"top_n\":2").json();
             assertThat(json.get("results")).hasSize(2);
             JsonNode best = json.at("/results/0");

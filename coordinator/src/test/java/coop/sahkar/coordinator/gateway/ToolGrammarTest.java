@@ -61,7 +61,7 @@ class ToolGrammarTest {
     @ValueSource(strings = {"{}", "{\"description\":\"none\"}", "{\"properties\":{}}"})
     void argumentsAreAnObjectWhateverTheSchemaLeavesOut(String parameters) {
         String tool = "{\"function\":{\"name\":\"now\",\"parameters\":%s}}".formatted(parameters);
-        ToolReader.Tool read = read("{\"tools\":[%s]}".formatted(tool)).offered().getFirst();
+        Tool read = read("{\"tools\":[%s]}".formatted(tool)).offered().getFirst();
         assertThat(read.parameters()).isNotNull();
         assertThat(read.parameters().path("type").asString("")).isEqualTo("object");
     }
@@ -89,8 +89,8 @@ class ToolGrammarTest {
         assertThat(names(tools.forced())).isEqualTo(forced);
     }
 
-    private static String names(List<ToolReader.Tool> tools) {
-        return tools.stream().map(ToolReader.Tool::name).collect(Collectors.joining(" "));
+    private static String names(List<Tool> tools) {
+        return tools.stream().map(Tool::name).collect(Collectors.joining(" "));
     }
 
     @Test

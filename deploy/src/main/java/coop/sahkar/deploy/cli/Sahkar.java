@@ -9,6 +9,7 @@ import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.HelpCommand;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.UsageMessageSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
@@ -42,8 +43,6 @@ import picocli.CommandLine.Spec;
             "command line goes before the environment, the environment before the file."
         })
 public final class Sahkar implements Runnable {
-    private static final Map<String, Class<?>> COMMANDS = commands();
-
     /** Commands that inspect the options of other commands. */
     private static final Set<Class<?>> NEED_ALL_COMMANDS =
             Set.of(ServiceCommand.class, HelpCommand.class);
@@ -110,12 +109,14 @@ public final class Sahkar implements Runnable {
     /** Returns only the invoked command where possible, because picocli's reflection is slow. */
     private static Map<String, Class<?>> commandsToLoad(String[] args) {
         String first = args.length == 0 ? "" : args[0];
-        Class<?> type = COMMANDS.get(first);
-        return type == null || NEED_ALL_COMMANDS.contains(type) ? COMMANDS : Map.of(first, type);
+        return CommandGroups.builtIn(first)
+                .filter(type -> !NEED_ALL_COMMANDS.contains(type))
+                .map(type -> Map.<String, Class<?>>of(first, type))
+                .orElseGet(CommandGroups::all);
     }
 
     static CommandLine fullCommandLine() {
-        return buildCommandLine(COMMANDS);
+        return buildCommandLine(CommandGroups.all());
     }
 
     private static CommandLine buildCommandLine(Map<String, Class<?>> commands) {
@@ -132,47 +133,12 @@ public final class Sahkar implements Runnable {
             service.setStopAtPositional(
                     true); // The remaining options belong to the wrapped command.
         }
-        addExitCodesToHelp(command);
-        return command;
-    }
-
-    /** The subcommands by name, in help order. */
-    private static Map<String, Class<?>> commands() {
-        Map<String, Class<?>> all = new LinkedHashMap<>();
-        all.put("demo", DemoCommand.class);
-        all.put("coordinator", CoordinatorCommand.class);
-        all.put("worker", WorkerCommand.class);
-        all.put("drain", DrainCommand.class);
-        all.put("service", ServiceCommand.class);
-        all.put("workers", WorkersCommand.class);
-        all.put("identity", IdentityCommand.class);
-        all.put("publish", PublishCommand.class);
-        all.put("models", ModelsCommand.class);
-        all.put("chat", ChatCommand.class);
-        all.put("complete", CompleteCommand.class);
-        all.put("providers", ProvidersCommand.class);
-        all.put("status", StatusCommand.class);
-        all.put("doctor", DoctorCommand.class);
-        all.put("keys", KeysCommand.class);
-        all.put("policy", PolicyCommand.class);
-        all.put("vote", VoteCommand.class);
-        all.put("usage", UsageCommand.class);
-        all.put("ledger", LedgerCommand.class);
-        all.put("bench", BenchCommand.class);
-        all.put("faults", FaultsCommand.class);
-        all.put("simulate", SimulateCommand.class);
-        all.put("prepare", PrepareCommand.class);
-        all.put("version", VersionCommand.class);
-        all.put("help", HelpCommand.class);
-        return all;
-    }
-
-    private static void addExitCodesToHelp(CommandLine command) {
-        command.getCommandSpec()
-                .usageMessage()
+        UsageMessageSpec usage = command.getCommandSpec().usageMessage();
+        usage.commandListHeading("")
                 .exitCodeListHeading("%nExit codes:%n")
                 .exitCodeList(exitCodes());
-        command.getSubcommands().values().forEach(Sahkar::addExitCodesToHelp);
+        usage.sectionMap().put(UsageMessageSpec.SECTION_KEY_COMMAND_LIST, CommandGroups::render);
+        return command;
     }
 
     private static Map<String, String> exitCodes() {

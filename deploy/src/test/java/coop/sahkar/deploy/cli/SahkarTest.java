@@ -50,7 +50,7 @@ class SahkarTest {
     void everyCommandTeaches(String command) {
         Inside.Run result = run(command, "--help");
         assertThat(result.exitCode()).isZero();
-        assertThat(result.out()).contains("Usage: sahkar " + command, "Example", "Exit codes:");
+        assertThat(result.out()).contains("Usage: sahkar " + command, "Example").doesNotContain("Exit codes:");
         assertThat(result.out().lines()).allMatch(line -> line.length() <= 100);
     }
 

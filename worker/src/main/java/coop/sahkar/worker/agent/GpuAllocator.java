@@ -13,7 +13,6 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -28,12 +27,6 @@ import org.slf4j.LoggerFactory;
 final class GpuAllocator {
     private static final Logger LOG = LoggerFactory.getLogger(GpuAllocator.class);
     private static final double MEGABYTE = 1e6;
-
-    /**
-     * Device nodes that indicate a GPU on Linux. Loading drivers costs 60 MB even if none is found.
-     */
-    private static final List<Path> DEVICE_PATHS =
-            Stream.of("/dev/dri", "/dev/nvidiactl", "/dev/kfd", "/dev/dxg").map(Path::of).toList();
 
     /**
      * Fraction of free GPU memory to lend. Below the fill limit, because only whole layers are
@@ -85,7 +78,7 @@ final class GpuAllocator {
                             + " to try again");
             return false;
         }
-        if (!gpuUse.explicit() && !mayHaveGpu()) {
+        if (!gpuUse.explicit() && !Machine.mayHaveGpus()) {
             return false;
         }
         if (ownProcess) {
@@ -117,13 +110,6 @@ final class GpuAllocator {
         notices.accept(
                 "%s: lends %.0f MB of its memory".formatted(names(dedicated), bytes / MEGABYTE));
         return bytes;
-    }
-
-    /** False if the system clearly has no GPU. */
-    static boolean mayHaveGpu() {
-        return !System.getProperty("os.name").startsWith("Linux")
-                || System.getenv("GGML_VK_VISIBLE_DEVICES") != null
-                || DEVICE_PATHS.stream().anyMatch(Files::exists);
     }
 
     /** True on Apple silicon, where the CPU and the GPU share one memory. */

@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * The resources that this machine can lend.
@@ -17,6 +18,12 @@ import java.util.Set;
  * @param cores the physical cores that this process may use
  */
 public record Machine(long memoryBytes, long availableBytes, int cores) {
+    /**
+     * Device nodes that indicate a GPU on Linux. Loading drivers costs 60 MB even if none is found.
+     */
+    private static final List<Path> DEVICE_PATHS =
+            Stream.of("/dev/dri", "/dev/nvidiactl", "/dev/kfd", "/dev/dxg").map(Path::of).toList();
+
     private static final Path MEMINFO = Path.of("/proc/meminfo");
     private static final Path CPUINFO = Path.of("/proc/cpuinfo");
     private static final double LENT_SHARE_OF_AVAILABLE = 0.7;
@@ -37,7 +44,9 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
 
     /** Whether the machine may have GPUs, whose memory is not counted here. */
     public static boolean mayHaveGpus() {
-        return GpuAllocator.mayHaveGpu();
+        return !System.getProperty("os.name").startsWith("Linux")
+                || System.getenv("GGML_VK_VISIBLE_DEVICES") != null
+                || DEVICE_PATHS.stream().anyMatch(Files::exists);
     }
 
     /** The memory to lend if the donor sets no amount. */

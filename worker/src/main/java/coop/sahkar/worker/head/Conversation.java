@@ -22,7 +22,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
     private static final int MAX_VALUE_BYTES = 16 * 1024;
 
     /** Parses and validates a chat. */
-    static Conversation of(Chat chat) throws PreparedRequest.Rejected {
+    static Conversation of(Chat chat) throws RejectedRequestException {
         int count = chat.getMessagesCount();
         if (count == 0 || count > Limits.MAX_CHAT_MESSAGES) {
             throw rejected(
@@ -42,7 +42,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
                     "messages",
                     "Only a text of the assistant behind other messages can be continued.");
         }
-        PreparedRequest.checkSize(bytes, "messages");
+        RejectedRequestException.checkSize(bytes, "messages");
         checkToolLimits(chat.getToolsList());
         return new Conversation(turns, tools(chat), values(chat.getTemplateValuesMap()));
     }
@@ -51,7 +51,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         return last.role().equals("assistant") && last.calls().isEmpty();
     }
 
-    private static ChatTurn turn(ChatMessage message, int index) throws PreparedRequest.Rejected {
+    private static ChatTurn turn(ChatMessage message, int index) throws RejectedRequestException {
         switch (message.getRole()) {
             case "system", "user", "assistant", "tool" -> {}
             default ->
@@ -96,7 +96,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
                 .toList();
     }
 
-    private static void checkToolLimits(List<ChatTool> tools) throws PreparedRequest.Rejected {
+    private static void checkToolLimits(List<ChatTool> tools) throws RejectedRequestException {
         long bytes = tools.stream().mapToLong(ChatTool::getSerializedSize).sum();
         if (tools.size() > Limits.MAX_TOOLS || bytes > Limits.MAX_TOOLS_BYTES) {
             throw rejected(
@@ -107,7 +107,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
     }
 
     private static Map<String, Object> values(Map<String, String> wire)
-            throws PreparedRequest.Rejected {
+            throws RejectedRequestException {
         long bytes = 0;
         Map<String, Object> values = new HashMap<>();
         for (Map.Entry<String, String> value : wire.entrySet()) {
@@ -127,7 +127,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         return text.getBytes(StandardCharsets.UTF_8).length;
     }
 
-    private static PreparedRequest.Rejected rejected(String field, String message) {
-        return new PreparedRequest.Rejected(Problem.inField(field, message));
+    private static RejectedRequestException rejected(String field, String message) {
+        return new RejectedRequestException(Problem.inField(field, message));
     }
 }

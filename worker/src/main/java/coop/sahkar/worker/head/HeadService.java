@@ -89,7 +89,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                                 unregister.run();
                             }));
             start(request, prepared, sealed, model.get(), events, call);
-        } catch (PreparedRequest.Rejected e) {
+        } catch (RejectedRequestException e) {
             unregister.run();
             reject(call, e.problem());
         }

@@ -41,9 +41,8 @@ final class MarkerEscaper {
         this.reasoning = reasoning;
     }
 
-    static MarkerEscaper of(HeadHost.HeadModel model) {
-        Vocabulary vocabulary = model.vocabulary();
-        return new MarkerEscaper(vocabulary, ReasoningTags.of(model.chatTemplate(), vocabulary));
+    static MarkerEscaper of(Vocabulary vocabulary, ChatTemplate template) {
+        return new MarkerEscaper(vocabulary, ReasoningTags.of(template, vocabulary));
     }
 
     /** Escapes the markers in a message. Call ids never reach the prompt. */

@@ -14,7 +14,6 @@ import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.Vocabulary;
 import coop.sahkar.worker.ring.SamplingAdapter;
-import java.io.Serial;
 import java.nio.charset.StandardCharsets;
 import java.time.LocalDateTime;
 import java.util.List;
@@ -44,22 +43,6 @@ record PreparedRequest(
     /** A tokenized prompt. */
     record Prompt(int[] tokens, boolean historyRewritten) {}
 
-    /** The request cannot be run. */
-    static final class Rejected extends Exception {
-        @Serial private static final long serialVersionUID = 1L;
-
-        private final transient Problem problem;
-
-        Rejected(Problem problem) {
-            super(problem.message(), null, false, false);
-            this.problem = problem;
-        }
-
-        Problem problem() {
-            return problem;
-        }
-    }
-
     /**
      * Validates a request and tokenizes its prompt.
      *
@@ -68,7 +51,7 @@ record PreparedRequest(
      */
     static PreparedRequest of(
             RunRequest run, Ticket ticket, HeadHost.HeadModel model, LocalDateTime now)
-            throws Rejected {
+            throws RejectedRequestException {
         GenerateRequest request = run.getRequest();
         Vocabulary vocabulary = model.vocabulary();
         checkExtendedSampling(request.getSampling(), ticket);
@@ -77,7 +60,7 @@ record PreparedRequest(
         Sampling sampling = SamplingAdapter.fromWire(withEndTokens(vocabulary, requested));
         Optional<Problem> outOfRange = SamplingAdapter.check(sampling, vocabulary.size());
         if (outOfRange.isPresent()) {
-            throw new Rejected(outOfRange.get());
+            throw new RejectedRequestException(outOfRange.get());
         }
         checkStops(request.getStopList());
         Prompt tokenized = prompt(request, model, now, true);
@@ -85,7 +68,7 @@ record PreparedRequest(
         int[] committed = committed(run, vocabulary);
         int available = Math.min(model.contextLength(), ticket.maxPositions()) - prompt.length;
         if (available < 1 || committed.length > available) {
-            throw new Rejected(
+            throw new RejectedRequestException(
                     contextExceeded(prompt.length, committed.length, available + prompt.length));
         }
         int requestedTokens =
@@ -119,9 +102,9 @@ record PreparedRequest(
     }
 
     private static Drafter drafter(GenerateRequest request, int[] prompt, Vocabulary vocabulary)
-            throws Rejected {
+            throws RejectedRequestException {
         String prediction = request.getPrediction();
-        checkSize(utf8Length(prediction), "prediction");
+        RejectedRequestException.checkSize(utf8Length(prediction), "prediction");
         List<Integer> forced = request.getSampling().getForcedList();
         int[] tokens =
                 prediction.isEmpty()
@@ -141,10 +124,10 @@ record PreparedRequest(
     }
 
     private static void checkExtendedSampling(SamplingMessage requested, Ticket ticket)
-            throws Rejected {
+            throws RejectedRequestException {
         Optional<Problem> outOfRange = ExtendedSampling.check(requested);
         if (outOfRange.isPresent()) {
-            throw new Rejected(outOfRange.get());
+            throw new RejectedRequestException(outOfRange.get());
         }
         List<String> used = ExtendedSampling.used(requested);
         if (!used.isEmpty() && !ticket.extendedSampling()) {
@@ -190,11 +173,12 @@ record PreparedRequest(
             HeadHost.HeadModel model,
             LocalDateTime now,
             boolean addGenerationPrompt)
-            throws Rejected {
+            throws RejectedRequestException {
         Prompt prompt =
                 switch (request.getInputCase()) {
                     case PROMPT -> {
-                        checkSize(utf8Length(request.getPrompt()), "prompt");
+                        RejectedRequestException.checkSize(
+                                utf8Length(request.getPrompt()), "prompt");
                         yield new Prompt(tokenizeRawPrompt(request, model), false);
                     }
                     case TOKENS -> new Prompt(tokenIds(request.getTokens().getTokensList()), false);
@@ -209,7 +193,7 @@ record PreparedRequest(
         return prompt;
     }
 
-    private static int[] tokenIds(List<Integer> tokens) throws Rejected {
+    private static int[] tokenIds(List<Integer> tokens) throws RejectedRequestException {
         if (tokens.size() > Limits.MAX_POSITIONS) {
             throw rejected("prompt", "The prompt has more tokens than a session may hold.");
         }
@@ -231,8 +215,8 @@ record PreparedRequest(
             HeadHost.HeadModel model,
             LocalDateTime now,
             boolean addGenerationPrompt)
-            throws Rejected {
-        MarkerEscaper typed = MarkerEscaper.of(model);
+            throws RejectedRequestException {
+        MarkerEscaper typed = MarkerEscaper.of(model.vocabulary(), model.chatTemplate());
         ChatTemplate.Rendered rendered =
                 renderChat(request, model, now, addGenerationPrompt, typed);
         return new Prompt(
@@ -246,7 +230,7 @@ record PreparedRequest(
             LocalDateTime now,
             boolean addGenerationPrompt,
             MarkerEscaper typed)
-            throws Rejected {
+            throws RejectedRequestException {
         Conversation conversation = Conversation.of(request.getChat());
         List<ChatTurn> turns = conversation.turns().stream().map(typed::escapeMarkers).toList();
         boolean continuesLast = request.getChat().getContinuesLast();
@@ -259,7 +243,8 @@ record PreparedRequest(
                         addGenerationPrompt || continuesLast,
                         now,
                         typed.escapeMarkers(conversation.values()))) {
-            case ChatTemplate.Refused refused -> throw new Rejected(refused.problem());
+            case ChatTemplate.Refused refused ->
+                    throw new RejectedRequestException(refused.problem());
             case ChatTemplate.Rendered(String text, boolean startsWithBos, boolean rewritten) ->
                     new ChatTemplate.Rendered(
                             text
@@ -287,13 +272,14 @@ record PreparedRequest(
             HeadHost.HeadModel model,
             LocalDateTime now,
             boolean addGenerationPrompt)
-            throws Rejected {
-        MarkerEscaper typed = MarkerEscaper.of(model);
+            throws RejectedRequestException {
+        MarkerEscaper typed = MarkerEscaper.of(model.vocabulary(), model.chatTemplate());
         return MarkerEscaper.stripSeparators(
                 renderChat(request, model, now, addGenerationPrompt, typed).text());
     }
 
-    private static int[] committed(RunRequest run, Vocabulary vocabulary) throws Rejected {
+    private static int[] committed(RunRequest run, Vocabulary vocabulary)
+            throws RejectedRequestException {
         if (run.getCommittedCount() > Limits.MAX_POSITIONS) {
             throw rejected("committed", "More tokens are committed than a session may hold.");
         }
@@ -308,7 +294,7 @@ record PreparedRequest(
         return tokens;
     }
 
-    private static void checkStops(List<String> stops) throws Rejected {
+    private static void checkStops(List<String> stops) throws RejectedRequestException {
         if (stops.size() > Limits.MAX_STOPS) {
             throw rejected(
                     "stop",
@@ -337,16 +323,7 @@ record PreparedRequest(
         return text.getBytes(StandardCharsets.UTF_8).length;
     }
 
-    static void checkSize(long bytes, String field) throws Rejected {
-        if (bytes > Limits.MAX_PROMPT_BYTES) {
-            throw rejected(
-                    field,
-                    "%s has %d bytes; at most %d are allowed."
-                            .formatted(field, bytes, Limits.MAX_PROMPT_BYTES));
-        }
-    }
-
-    private static Rejected rejected(String field, String message) {
-        return new Rejected(Problem.inField(field, message));
+    private static RejectedRequestException rejected(String field, String message) {
+        return new RejectedRequestException(Problem.inField(field, message));
     }
 }

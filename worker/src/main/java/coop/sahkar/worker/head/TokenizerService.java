@@ -53,14 +53,14 @@ final class TokenizerService {
                                 chat, model, now, !request.getWithoutAnswer()));
             }
             return reply.build();
-        } catch (PreparedRequest.Rejected rejected) {
+        } catch (RejectedRequestException rejected) {
             return TokenizeReply.newBuilder().setProblem(Wire.toWire(rejected.problem())).build();
         }
     }
 
     private static int[] tokens(
             TokenizeRequest request, HeadHost.HeadModel model, LocalDateTime now)
-            throws PreparedRequest.Rejected {
+            throws RejectedRequestException {
         if (request.hasChat()) {
             GenerateRequest chat = GenerateRequest.newBuilder().setChat(request.getChat()).build();
             checkSize(chat.getSerializedSize(), "messages");
@@ -72,7 +72,7 @@ final class TokenizerService {
                 .tokenize(text, request.getAddSpecial(), request.getParseSpecial());
     }
 
-    private static void checkSize(int bytes, String field) throws PreparedRequest.Rejected {
+    private static void checkSize(int bytes, String field) throws RejectedRequestException {
         if (bytes > Limits.MAX_TOKENIZE_BYTES) {
             throw rejected(
                     Problem.inField(
@@ -108,12 +108,12 @@ final class TokenizerService {
             return DetokenizeReply.newBuilder()
                     .setText(bytes.toString(StandardCharsets.UTF_8))
                     .build();
-        } catch (PreparedRequest.Rejected rejected) {
+        } catch (RejectedRequestException rejected) {
             return DetokenizeReply.newBuilder().setProblem(Wire.toWire(rejected.problem())).build();
         }
     }
 
-    private HeadHost.HeadModel model(SignedTicket wire) throws PreparedRequest.Rejected {
+    private HeadHost.HeadModel model(SignedTicket wire) throws RejectedRequestException {
         return switch (directory.verifyHead(wire)) {
             case SessionDirectory.Invalid(Problem problem) -> throw rejected(problem);
             case SessionDirectory.Denied(_, Problem problem) -> throw rejected(problem);
@@ -132,7 +132,7 @@ final class TokenizerService {
                         .formatted(ticket.head().workerId(), ticket.modelId()));
     }
 
-    private static PreparedRequest.Rejected rejected(Problem problem) {
-        return new PreparedRequest.Rejected(problem);
+    private static RejectedRequestException rejected(Problem problem) {
+        return new RejectedRequestException(problem);
     }
 }

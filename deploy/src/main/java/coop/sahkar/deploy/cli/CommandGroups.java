@@ -1,0 +1,108 @@
+package coop.sahkar.deploy.cli;
+
+import static java.util.Map.entry;
+
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.ServiceLoader;
+import picocli.CommandLine.Help;
+import picocli.CommandLine.HelpCommand;
+
+/** The subcommands of {@code sahkar}, grouped by who uses them. */
+final class CommandGroups {
+    /** One section of {@code sahkar --help}: picocli command classes by name. */
+    private record Group(String heading, List<Map.Entry<String, Class<?>>> commands) {}
+
+    private static final List<Group> BUILT_IN =
+            List.of(
+                    new Group(
+                            "Use a pool",
+                            List.of(
+                                    entry("demo", DemoCommand.class),
+                                    entry("chat", ChatCommand.class),
+                                    entry("complete", CompleteCommand.class),
+                                    entry("models", ModelsCommand.class),
+                                    entry("providers", ProvidersCommand.class))),
+                    new Group(
+                            "Lend a machine",
+                            List.of(
+                                    entry("worker", WorkerCommand.class),
+                                    entry("drain", DrainCommand.class),
+                                    entry("service", ServiceCommand.class))),
+                    new Group(
+                            "Operate a pool",
+                            List.of(
+                                    entry("coordinator", CoordinatorCommand.class),
+                                    entry("publish", PublishCommand.class),
+                                    entry("status", StatusCommand.class),
+                                    entry("doctor", DoctorCommand.class),
+                                    entry("workers", WorkersCommand.class),
+                                    entry("identity", IdentityCommand.class),
+                                    entry("keys", KeysCommand.class),
+                                    entry("usage", UsageCommand.class))),
+                    new Group(
+                            "Govern a pool",
+                            List.of(
+                                    entry("policy", PolicyCommand.class),
+                                    entry("vote", VoteCommand.class),
+                                    entry("ledger", LedgerCommand.class))),
+                    new Group(
+                            "Other",
+                            List.of(
+                                    entry("prepare", PrepareCommand.class),
+                                    entry("version", VersionCommand.class),
+                                    entry("help", HelpCommand.class))));
+
+    private CommandGroups() {}
+
+    /** Finds a command of this module without searching the class path for others. */
+    static Optional<Class<?>> builtIn(String name) {
+        return Optional.ofNullable(byName(BUILT_IN).get(name));
+    }
+
+    /** Every command by name, in help order. */
+    static Map<String, Class<?>> all() {
+        return byName(groups());
+    }
+
+    /** Renders the command list of {@code sahkar --help}, one line per command. */
+    static String render(Help help) {
+        StringBuilder text = new StringBuilder();
+        for (Group group : groups()) {
+            text.append("%n%s:%n".formatted(group.heading()));
+            for (String name : byName(List.of(group)).keySet()) {
+                Help command = help.subcommands().get(name);
+                if (command != null) {
+                    String summary =
+                            name.equals("help")
+                                    ? "Show the help of a command."
+                                    : command.commandSpec().usageMessage().description()[0];
+                    text.append("  %-12s %s%n".formatted(name, summary));
+                }
+            }
+        }
+        return text.toString();
+    }
+
+    private static List<Group> groups() {
+        List<Group> groups = new ArrayList<>(BUILT_IN);
+        for (CommandProvider provider : ServiceLoader.load(CommandProvider.class)) {
+            // "Other" stays last.
+            groups.add(
+                    groups.size() - 1,
+                    new Group(provider.heading(), List.copyOf(provider.commands().entrySet())));
+        }
+        return groups;
+    }
+
+    private static Map<String, Class<?>> byName(List<Group> groups) {
+        Map<String, Class<?>> commands = new LinkedHashMap<>();
+        for (Group group : groups) {
+            group.commands().forEach(command -> commands.put(command.getKey(), command.getValue()));
+        }
+        return commands;
+    }
+}
