@@ -1,28 +1,35 @@
-// The text of an answer as it grows. What is complete is drawn once; only the last block is drawn
-// anew with each piece that comes, so that a long answer costs no more than a short one.
+// Renders a streaming Markdown response. Complete blocks are rendered once; only the last block is
+// re-rendered for each delta, so an update costs the same however long the response is.
 
 import { typeset } from "./formulas.js";
-import { h, highlight, useEffect, useLayoutEffect, useRef } from "./lib.js";
-import { blocks, clean, drawn, LONGEST_BLOCK, withoutTurns } from "./markdown.js";
-import { copied, t } from "./texts.js";
+import { h, loadHighlighter, useEffect, useLayoutEffect, useRef } from "./lib.js";
+import {
+  escapeBidiControls,
+  MAX_BLOCK_CHARS,
+  parseBlocks,
+  renderBlocks,
+  sanitize,
+} from "./markdown.js";
+import { copyToClipboard, t } from "./texts.js";
 
-const LONGEST_COLOURED = 20_000;
+const MAX_HIGHLIGHT_CHARS = 20_000;
 
-class Drawing {
-  /** @param {HTMLElement} place */
-  constructor(place) {
-    this.place = place;
+class IncrementalRenderer {
+  /** @param {HTMLElement} container */
+  constructor(container) {
+    this.place = container;
     this.text = "";
-    /** How much of it is drawn for good. */
+    /** The number of characters of `text` whose rendering is final. */
     this.done = 0;
-    /** Whether it was taken to be complete; another tab may write on. */
+    /** Whether the text was treated as complete. Another tab may still append to it. */
     this.complete = false;
-    /** Whether it has a block that is too long to be parsed. */
+    /** Whether the text has a block that is too long to parse. */
     this.long = false;
-    /** What the last block is drawn as. @type {ChildNode[]} */
+    /** The DOM nodes of the last, unfinished block. @type {ChildNode[]} */
     this.last = [];
   }
 
+  /** Discards everything rendered so far. */
   begin() {
     this.place.replaceChildren();
     this.done = 0;
@@ -31,57 +38,58 @@ class Drawing {
   }
 
   /**
-   * @param {string} written
-   * @param {boolean} live whether more may come
+   * Updates the DOM to show the given text.
+   * @param {string} markdown
+   * @param {boolean} streaming whether more text may arrive
    */
-  show(written, live) {
-    const text = withoutTurns(written).replace(/\r\n?/g, "\n");
+  show(markdown, streaming) {
+    const text = escapeBidiControls(markdown).replace(/\r\n?/g, "\n");
     if (!text.startsWith(this.text) || (this.complete && text !== this.text)) {
       this.begin();
     }
     this.text = text;
-    this.complete = !live;
+    this.complete = !streaming;
     for (const node of this.last) {
       node.remove();
     }
     this.last = [];
-    while (!this.long && text.length - this.done > LONGEST_BLOCK) {
-      const part = blocks(text.slice(this.done, this.done + LONGEST_BLOCK));
-      this.long = this.draw(part, true).length === part.length;
+    while (!this.long && text.length - this.done > MAX_BLOCK_CHARS) {
+      const tokens = parseBlocks(text.slice(this.done, this.done + MAX_BLOCK_CHARS));
+      this.long = this.draw(tokens, true).length === tokens.length;
     }
     if (this.long) {
-      this.plain(text.slice(this.done), live);
+      this.plain(text.slice(this.done), streaming);
     } else {
-      this.last = this.add(drawn(this.draw(blocks(text.slice(this.done)), live)));
+      this.last = this.add(renderBlocks(this.draw(parseBlocks(text.slice(this.done)), streaming)));
     }
   }
 
   /**
-   * Draws the blocks that are complete.
+   * Renders the complete blocks.
    * @param {import("./markdown.js").Token[]} tokens
-   * @param {boolean} more whether the last of them may go on
-   * @returns what is not drawn yet
+   * @param {boolean} lastMayGrow whether the last block may still be incomplete
+   * @returns the tokens that were not rendered
    */
-  draw(tokens, more) {
-    const last = tokens.findLastIndex((token) => token.type !== "space");
-    const whole = more ? Math.max(0, last) : tokens.length;
-    this.add(drawn(tokens.slice(0, whole)));
-    this.done += tokens.slice(0, whole).reduce((sum, token) => sum + token.raw.length, 0);
-    return tokens.slice(whole);
+  draw(tokens, lastMayGrow) {
+    const lastIndex = tokens.findLastIndex((token) => token.type !== "space");
+    const completeCount = lastMayGrow ? Math.max(0, lastIndex) : tokens.length;
+    this.add(renderBlocks(tokens.slice(0, completeCount)));
+    this.done += tokens.slice(0, completeCount).reduce((sum, token) => sum + token.raw.length, 0);
+    return tokens.slice(completeCount);
   }
 
   /** @param {DocumentFragment} fragment */
   add(fragment) {
     for (const code of fragment.querySelectorAll("pre > code")) {
-      frame(/** @type {HTMLElement} */ (code));
+      addCodeToolbar(/** @type {HTMLElement} */ (code));
     }
     for (const table of fragment.querySelectorAll("table")) {
-      const box = document.createElement("div");
-      box.className = "wide";
-      box.dir = "auto";
-      box.tabIndex = 0;
-      table.replaceWith(box);
-      box.append(table);
+      const wrapper = document.createElement("div");
+      wrapper.className = "wide";
+      wrapper.dir = "auto";
+      wrapper.tabIndex = 0;
+      table.replaceWith(wrapper);
+      wrapper.append(table);
     }
     const added = [...fragment.childNodes];
     this.place.append(fragment);
@@ -89,92 +97,99 @@ class Drawing {
   }
 
   /**
-   * A block that is too long to be parsed, and what follows it, in stretches that a browser lays
-   * out one by one.
+   * Renders a block that is too long to parse, and everything after it, as plain text, in chunks
+   * that the browser lays out separately.
    * @param {string} rest
-   * @param {boolean} live
+   * @param {boolean} streaming
    */
-  plain(rest, live) {
+  plain(rest, streaming) {
     this.long = true;
     let from = 0;
-    while (rest.length - from > LONGEST_BLOCK) {
-      const high = /[\ud800-\udbff]/.test(rest[from + LONGEST_BLOCK - 1]);
-      const end = from + LONGEST_BLOCK - (high ? 1 : 0);
+    while (rest.length - from > MAX_BLOCK_CHARS) {
+      const splitsSurrogatePair = /[\ud800-\udbff]/.test(rest[from + MAX_BLOCK_CHARS - 1]);
+      const end = from + MAX_BLOCK_CHARS - (splitsSurrogatePair ? 1 : 0);
       this.stretch(rest.slice(from, end));
       from = end;
     }
-    const last = this.stretch(rest.slice(from));
-    if (live) {
-      this.last = [last];
+    const lastChunk = this.stretch(rest.slice(from));
+    if (streaming) {
+      this.last = [lastChunk];
       this.done += from;
     } else {
       this.done += rest.length;
     }
   }
 
-  /** @param {string} text */
+  /** Appends one chunk of plain text. @param {string} text */
   stretch(text) {
-    const stretch = document.createElement("div");
-    stretch.className = "plain";
-    stretch.textContent = text;
-    this.place.append(stretch);
-    return stretch;
+    const chunk = document.createElement("div");
+    chunk.className = "plain";
+    chunk.textContent = text;
+    this.place.append(chunk);
+    return chunk;
   }
 }
 
 /**
- * Puts a bar above code: its language, and a button that copies it.
+ * Adds a toolbar above a code block, with its language and a copy button.
  * @param {HTMLElement} code
  */
-function frame(code) {
+function addCodeToolbar(code) {
   const language = /language-([\w+#-]+)/.exec(code.className)?.[1] ?? "";
   const bar = document.createElement("div");
   bar.className = "codebar";
-  const name = document.createElement("span");
-  name.textContent = language;
-  const copy = document.createElement("button");
-  copy.type = "button";
-  copy.textContent = t("copy");
-  copy.onclick = () => copied(code.textContent ?? "", copy);
-  bar.append(name, copy);
+  const label = document.createElement("span");
+  label.textContent = language;
+  const copyButton = document.createElement("button");
+  copyButton.type = "button";
+  copyButton.textContent = t("copy");
+  copyButton.onclick = () => copyToClipboard(code.textContent ?? "", copyButton);
+  bar.append(label, copyButton);
   const pre = /** @type {HTMLElement} */ (code.parentElement);
   pre.tabIndex = 0;
-  const box = document.createElement("div");
-  box.className = "code";
-  pre.replaceWith(box);
-  box.append(bar, pre);
+  const wrapper = document.createElement("div");
+  wrapper.className = "code";
+  pre.replaceWith(wrapper);
+  wrapper.append(bar, pre);
 }
 
-/** @param {HTMLElement} place */
-async function colour(place) {
-  const codes = [...place.querySelectorAll("pre > code[class*=language-]:not(.coloured)")];
-  if (codes.length === 0) {
+/** @param {HTMLElement} container */
+async function highlightCode(container) {
+  const codeElements = [
+    ...container.querySelectorAll("pre > code[class*=language-]:not(.coloured)"),
+  ];
+  if (codeElements.length === 0) {
     return;
   }
-  const highlighter = await highlight();
-  for (const code of codes) {
+  const highlighter = await loadHighlighter();
+  for (const code of codeElements) {
     const language = /language-([\w+#-]+)/.exec(code.className)?.[1] ?? "";
     const text = code.textContent ?? "";
     code.classList.add("coloured");
-    if (highlighter.getLanguage(language) && text.length <= LONGEST_COLOURED) {
-      code.replaceChildren(clean(highlighter.highlight(text, { language }).value));
+    if (highlighter.getLanguage(language) && text.length <= MAX_HIGHLIGHT_CHARS) {
+      code.replaceChildren(sanitize(highlighter.highlight(text, { language }).value));
     }
   }
 }
 
-/** @param {{ text: string, live: boolean }} props */
+/**
+ * The body of a response. `live` is true while it is streaming.
+ * @param {{ text: string, live: boolean }} props
+ */
 export function Answer({ text, live }) {
-  const place = useRef(/** @type {HTMLDivElement | null} */ (null));
-  const drawing = useRef(/** @type {Drawing | null} */ (null));
+  const containerRef = useRef(/** @type {HTMLDivElement | null} */ (null));
+  const rendererRef = useRef(/** @type {IncrementalRenderer | null} */ (null));
   useLayoutEffect(() => {
-    drawing.current ??= new Drawing(/** @type {HTMLDivElement} */ (place.current));
-    drawing.current.show(text, live);
-    typeset(drawing.current.place).catch(() => {});
+    rendererRef.current ??= new IncrementalRenderer(
+      /** @type {HTMLDivElement} */ (containerRef.current),
+    );
+    rendererRef.current.show(text, live);
+    typeset(rendererRef.current.place).catch(() => {});
   }, [text, live]);
   useEffect(() => {
-    if (!live && place.current) {
-      colour(place.current).catch(() => {});
+    if (!live && containerRef.current) {
+      highlightCode(containerRef.current).catch(() => {});
     }
   }, [text, live]);
-  return h("div", { class: "markdown", ref: place });
+  return h("div", { class: "markdown", ref: containerRef });
 }

@@ -1,13 +1,13 @@
-// Begins here: the head of the page, which page is shown, and what the pool tells.
+// Entry point: the page header, routing, and the subscription to pool state.
 
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
 import { JoinPage } from "./join.js";
-import { focused, h, render, useEffect, useState } from "./lib.js";
+import { focusOnMount, h, render, useEffect, useState } from "./lib.js";
 import { OperatePage } from "./operate.js";
 import { PoolPage } from "./pool.js";
-import { events, get, isKnown, key, Refusal, setKey } from "./server.js";
-import { speak, spoken, t } from "./texts.js";
+import { ApiError, getApiKey, getJson, isValidKey, setApiKey, streamEvents } from "./server.js";
+import { getLanguage, setLanguage, t } from "./texts.js";
 import { TogetherPage } from "./together.js";
 import { LANGUAGES } from "./words.js";
 
@@ -18,88 +18,90 @@ const PAGES = /** @type {const} */ (["pool", "join", "together", "operate"]);
 const RETRY_MILLIS = 3_000;
 
 /** @returns {Page} */
-function shown() {
+function currentPage() {
   const name = location.pathname.split("/").pop();
   return PAGES.find((page) => page === name) ?? "chat";
 }
 
 /**
- * The pool as the coordinator tells it, while a page that shows it is open.
- * @param {boolean} wanted
+ * Subscribes to pool state while `enabled`. Returns `away: true` if the coordinator is unreachable.
+ * @param {boolean} enabled
  */
-function usePool(wanted) {
+function usePool(enabled) {
   const [pool, setPool] = useState(/** @type {import("./pool.js").Pool | null} */ (null));
-  const [away, setAway] = useState(false);
-  const [tries, tryAgain] = useState(0);
+  const [unreachable, setUnreachable] = useState(false);
+  const [attempt, setAttempt] = useState(0);
   useEffect(() => {
-    if (!wanted) {
+    if (!enabled) {
       return undefined;
     }
-    const stop = new AbortController();
+    const controller = new AbortController();
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     let timer;
-    const listen = async () => {
+    const subscribe = async () => {
       try {
-        await events("v1/pool/events", { signal: stop.signal }, (data) => {
-          setAway(false);
+        await streamEvents("v1/pool/events", { signal: controller.signal }, (data) => {
+          setUnreachable(false);
           setPool(JSON.parse(data));
         });
-      } catch (problem) {
-        if (problem instanceof Refusal && problem.status === 401) {
+      } catch (error) {
+        if (error instanceof ApiError && error.status === 401) {
           dispatchEvent(new Event("sahkar-key"));
           return;
         }
-        setAway(!stop.signal.aborted);
+        setUnreachable(!controller.signal.aborted);
       }
-      if (!stop.signal.aborted) {
-        timer = setTimeout(() => tryAgain((count) => count + 1), RETRY_MILLIS);
+      if (!controller.signal.aborted) {
+        timer = setTimeout(() => setAttempt((count) => count + 1), RETRY_MILLIS);
       }
     };
-    const keyed = () => tryAgain((count) => count + 1);
-    addEventListener("sahkar-key-set", keyed);
-    listen();
+    const onKeySet = () => setAttempt((count) => count + 1);
+    addEventListener("sahkar-key-set", onKeySet);
+    subscribe();
     return () => {
-      removeEventListener("sahkar-key-set", keyed);
+      removeEventListener("sahkar-key-set", onKeySet);
       clearTimeout(timer);
-      stop.abort();
+      controller.abort();
     };
-  }, [wanted, tries]);
-  return { pool, away: wanted && away };
+  }, [enabled, attempt]);
+  return { pool, away: enabled && unreachable };
 }
 
-/** Whose key this browser shows; null if it shows none that is good. */
+/** The account of this browser's API key; null without a valid key. */
 function useAccount() {
   const [account, setAccount] = useState(
     /** @type {import("./together.js").Account | null} */ (null),
   );
   useEffect(() => {
-    const look = () =>
-      key() ? get("v1/account").then(setAccount, () => setAccount(null)) : setAccount(null);
-    look();
-    addEventListener("sahkar-key-set", look);
-    return () => removeEventListener("sahkar-key-set", look);
+    const refresh = () =>
+      getApiKey()
+        ? getJson("v1/account").then(setAccount, () => setAccount(null))
+        : setAccount(null);
+    refresh();
+    addEventListener("sahkar-key-set", refresh);
+    return () => removeEventListener("sahkar-key-set", refresh);
   }, []);
   return account;
 }
 
-function KeyDesk() {
-  const [asked, setAsked] = useState(false);
-  const [unknown, setUnknown] = useState(false);
+function ApiKeyPrompt() {
+  const [visible, setVisible] = useState(false);
+  const [invalid, setInvalid] = useState(false);
   useEffect(() => {
-    const ask = () => setAsked(true);
-    addEventListener("sahkar-key", ask);
-    return () => removeEventListener("sahkar-key", ask);
+    const show = () => setVisible(true);
+    addEventListener("sahkar-key", show);
+    return () => removeEventListener("sahkar-key", show);
   }, []);
-  const take = async (/** @type {string} */ text) => {
-    const good = text === "" || (await isKnown(text));
-    setUnknown(!good);
-    if (good) {
-      setKey(text);
-      setAsked(false);
+  const submitKey = async (/** @type {string} */ text) => {
+    const valid = text === "" || (await isValidKey(text));
+    setInvalid(!valid);
+    if (valid) {
+      setApiKey(text);
+      setVisible(false);
       dispatchEvent(new Event("sahkar-key-set"));
     }
   };
-  if (!asked) {
+  if (!visible) {
     return null;
   }
   return h(
@@ -108,27 +110,30 @@ function KeyDesk() {
       class: "keydesk",
       onSubmit: (/** @type {any} */ event) => {
         event.preventDefault();
-        take(event.target.elements.key.value.trim());
+        submitKey(event.target.elements.key.value.trim());
       },
     },
     h("p", {}, t("keyAsked"), " ", t("keyKept")),
     h("input", {
-      ref: focused,
+      ref: focusOnMount,
       name: "key",
       type: "password",
       autocomplete: "off",
       "aria-label": t("keyLabel"),
       placeholder: t("keyLabel"),
-      defaultValue: key(),
+      defaultValue: getApiKey(),
     }),
     h("button", { class: "main" }, t("keyUse")),
-    h("button", { type: "button", onClick: () => setAsked(false) }, t("cancel")),
-    unknown && h("p", { class: "problem", role: "alert" }, t("keyUnknown")),
+    h("button", { type: "button", onClick: () => setVisible(false) }, t("cancel")),
+    invalid && h("p", { class: "problem", role: "alert" }, t("keyUnknown")),
   );
 }
 
-/** Not by the address: the browser's history is about pages and chats. @param {MouseEvent} event */
-function skip(event) {
+/**
+ * Moves focus without changing the URL, because history entries are for pages and chats.
+ * @param {MouseEvent} event
+ */
+function skipToContent(event) {
   event.preventDefault();
   const content = /** @type {HTMLElement} */ (document.getElementById("content"));
   content.tabIndex = -1;
@@ -136,24 +141,24 @@ function skip(event) {
 }
 
 function App() {
-  const [page, setPage] = useState(shown);
-  const [, setLanguage] = useState(spoken);
+  const [page, setPage] = useState(currentPage);
+  const [, setLanguageState] = useState(getLanguage);
   const { pool, away } = usePool(page !== "chat" && page !== "together");
   const account = useAccount();
   useEffect(() => {
-    const moved = () => setPage(shown());
-    addEventListener("popstate", moved);
-    return () => removeEventListener("popstate", moved);
+    const onPopState = () => setPage(currentPage());
+    addEventListener("popstate", onPopState);
+    return () => removeEventListener("popstate", onPopState);
   }, []);
   useEffect(() => {
     document.title = `${t(page)} · Sahkar`;
   });
   /** @param {MouseEvent} event @param {string} href */
-  const go = (event, href) => {
+  const navigate = (event, href) => {
     if (!event.ctrlKey && !event.metaKey && !event.shiftKey) {
       event.preventDefault();
       history.pushState(history.state, "", href);
-      setPage(shown());
+      setPage(currentPage());
       scrollTo({ top: 0 });
     }
   };
@@ -164,12 +169,12 @@ function App() {
       {
         href,
         "aria-current": page === name ? "page" : undefined,
-        onClick: (/** @type {MouseEvent} */ event) => go(event, href),
+        onClick: (/** @type {MouseEvent} */ event) => navigate(event, href),
       },
       t(name),
     );
   return [
-    h("a", { class: "skip", href: "#content", onClick: skip }, t("skip")),
+    h("a", { class: "skip", href: "#content", onClick: skipToContent }, t("skip")),
     h(
       "header",
       {},
@@ -187,10 +192,10 @@ function App() {
         "select",
         {
           "aria-label": t("language"),
-          value: spoken(),
+          value: getLanguage(),
           onChange: (/** @type {any} */ event) => {
-            speak(event.target.value);
-            setLanguage(spoken());
+            setLanguage(event.target.value);
+            setLanguageState(getLanguage());
           },
         },
         Object.entries(LANGUAGES).map(([tag, name]) =>
@@ -199,7 +204,7 @@ function App() {
       ),
     ),
     away && h("p", { class: "problem away", role: "status" }, t("away")),
-    h(KeyDesk, {}),
+    h(ApiKeyPrompt, {}),
     h(ChatPage, { hidden: page !== "chat" }),
     page === "pool" && h(PoolPage, { pool }),
     page === "join" && h(JoinPage, { account, pool }),

@@ -1,43 +1,52 @@
-// Asks a question and writes the answer into its chat as it comes. It goes on while the reader
-// looks at another page or chat.
+// Requests a chat completion and streams it into its chat. The stream continues while the user
+// views another page or chat.
 
-import { chats, running, titleOf } from "./chats.js";
-import { events, Refusal } from "./server.js";
-import { percent, t } from "./texts.js";
+import { activeRequests, chats, titleOf } from "./chats.js";
+import { ApiError, streamEvents } from "./server.js";
+import { formatPercent, t } from "./texts.js";
 
-/** Between two changes of the page, however fast the pieces come. */
-const SHOW_MILLIS = 40;
+/** The minimum time between renders, however fast deltas arrive. */
+const RENDER_INTERVAL_MILLIS = 40;
 
 /** @typedef {import("./chats.js").Message} Message */
 /** @typedef {import("./chats.js").Stage} Stage */
 
 /**
- * What the model is told of a chat. A question without an answer is left out, unless it is asked
- * now: one that was too long would make all that follow too long.
+ * Converts a chat to the request's `messages`. Earlier questions without a response are omitted:
+ * one that exceeded the context length would make every later request exceed it too.
  * @param {Message[]} messages
  */
-export function told(messages) {
+export function toApiMessages(messages) {
   return messages
-    .filter(({ role, text }, at) => (role === "user" ? messages[at + 1]?.text !== "" : text))
+    .filter(({ role, text }, index) => (role === "user" ? messages[index + 1]?.text !== "" : text))
     .map(({ role, text }) => ({ role, content: text }));
 }
 
-/** What a route says of whom it replaces. @param {Stage[]} before @param {Stage[]} now */
-export function replaced(before, now) {
-  const here = new Set(now.map((stage) => stage.machine));
-  return before
-    .filter((stage) => !here.has(stage.machine))
+/**
+ * Lists the machines that a new route has dropped, each with its replacement (`heir`) and the
+ * replacement's first layer.
+ * @param {Stage[]} oldRoute
+ * @param {Stage[]} newRoute
+ */
+export function replacedMachines(oldRoute, newRoute) {
+  const remaining = new Set(newRoute.map((stage) => stage.machine));
+  return oldRoute
+    .filter((stage) => !remaining.has(stage.machine))
     .map((stage) => {
-      const heir = now.find((other) => other.blocks[1] > stage.blocks[0]);
-      return { machine: stage.machine, heir: heir?.machine ?? "", first: heir?.blocks[0] ?? 0 };
+      const replacement = newRoute.find((other) => other.blocks[1] > stage.blocks[0]);
+      return {
+        machine: stage.machine,
+        heir: replacement?.machine ?? "",
+        first: replacement?.blocks[0] ?? 0,
+      };
     });
 }
 
-class Answering {
-  /** @param {string} id the chat's @param {AbortController} stop */
-  constructor(id, stop) {
+class ResponseStream {
+  /** @param {string} id the chat id @param {AbortController} controller */
+  constructor(id, controller) {
     this.id = id;
-    this.stop = stop;
+    this.stop = controller;
     /** @type {Message} */
     this.message = { role: "assistant", text: "", thought: "", ended: "open" };
     this.firstMillis = 0;
@@ -45,7 +54,7 @@ class Answering {
     this.later = undefined;
   }
 
-  /** @param {string} data */
+  /** Handles one server-sent event. @param {string} data */
   hear(data) {
     if (data === "[DONE]") {
       if (this.message.ended === "open") {
@@ -55,7 +64,7 @@ class Answering {
     }
     const event = JSON.parse(data);
     if (event.error) {
-      throw new Refusal(0, event.error);
+      throw new ApiError(0, event.error);
     }
     if (event.object === "sahkar.progress") {
       this.progress(event);
@@ -84,11 +93,11 @@ class Answering {
     if (event.state === "waiting") {
       this.doing(t("waiting", { place: event.place }));
     } else if (event.state === "reading") {
-      this.doing(t("reading", { percent: percent(event.done, event.total) }));
+      this.doing(t("reading", { percent: formatPercent(event.done, event.total) }));
     } else if (event.state === "mending") {
       this.doing(t("mending"));
     } else if (event.route) {
-      const lost = replaced(this.message.route ?? [], event.route);
+      const lost = replacedMachines(this.message.route ?? [], event.route);
       this.message.lost = [...(this.message.lost ?? []), ...lost];
       this.message.route = event.route;
       this.doing(this.message.text ? "" : t("beginning"));
@@ -96,19 +105,19 @@ class Answering {
     }
   }
 
-  /** @param {string} what */
-  doing(what) {
-    const entry = running.get(this.id);
-    if (entry && entry.doing !== what) {
-      entry.doing = what;
+  /** Sets the status text shown below the response. @param {string} status */
+  doing(status) {
+    const entry = activeRequests.get(this.id);
+    if (entry && entry.doing !== status) {
+      entry.doing = status;
       this.show(true);
     }
   }
 
-  /** @param {boolean} now */
-  show(now) {
-    if (!now) {
-      this.later ??= setTimeout(() => this.show(true), SHOW_MILLIS);
+  /** Writes the response into the chat store, at once or throttled. @param {boolean} immediately */
+  show(immediately) {
+    if (!immediately) {
+      this.later ??= setTimeout(() => this.show(true), RENDER_INTERVAL_MILLIS);
     } else {
       clearTimeout(this.later);
       this.later = undefined;
@@ -124,56 +133,58 @@ class Answering {
 }
 
 /**
- * Asks what stands in the chat now.
- * @param {string} id the chat's
- * @param {string} model who answers
+ * Requests a response to the chat's current messages.
+ * @param {string} id the chat id
+ * @param {string} model
  */
-export async function ask(id, model) {
+export async function requestCompletion(id, model) {
   const chat = chats.get(id);
-  if (!chat || running.has(id)) {
+  if (!chat || activeRequests.has(id)) {
     return;
   }
-  const stop = new AbortController();
-  const answering = new Answering(id, stop);
-  const said = told(chat.messages);
-  running.set(id, { stop, doing: t("sending") });
+  const controller = new AbortController();
+  const stream = new ResponseStream(id, controller);
+  const apiMessages = toApiMessages(chat.messages);
+  activeRequests.set(id, { stop: controller, doing: t("sending") });
   chats.put({
     ...chat,
     model,
     title: chat.title || titleOf(chat.messages[0]?.text ?? ""),
-    messages: [...chat.messages, answering.message],
+    messages: [...chat.messages, stream.message],
   });
   chats.save();
   try {
-    await events(
+    await streamEvents(
       "v1/chat/completions",
       {
         method: "POST",
-        signal: stop.signal,
+        signal: controller.signal,
         headers: { "content-type": "application/json", "x-sahkar-progress": "true" },
         body: JSON.stringify({
           model,
-          messages: chat.system ? [{ role: "system", content: chat.system }, ...said] : said,
+          messages: chat.system
+            ? [{ role: "system", content: chat.system }, ...apiMessages]
+            : apiMessages,
           ...(chat.quick && { enable_thinking: false }),
           stream: true,
           stream_options: { include_usage: true },
         }),
       },
-      (data) => answering.hear(data),
+      (data) => stream.hear(data),
     );
-  } catch (problem) {
-    const { message } = answering;
-    message.ended = stop.signal.aborted ? "stopped" : "broken";
-    if (problem instanceof Refusal) {
+  } catch (error) {
+    const { message } = stream;
+    message.ended = controller.signal.aborted ? "stopped" : "broken";
+    if (error instanceof ApiError) {
       message.ended = "failed";
-      message.problem = problem.message;
-      message.code = problem.code;
-      if (problem.status === 401) {
+      message.problem = error.message;
+      message.code = error.code;
+      if (error.status === 401) {
         dispatchEvent(new Event("sahkar-key"));
       }
     }
   } finally {
-    running.delete(id);
-    answering.show(true);
+    activeRequests.delete(id);
+    stream.show(true);
   }
 }

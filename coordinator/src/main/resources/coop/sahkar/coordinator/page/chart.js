@@ -1,4 +1,4 @@
-// How much was asked and answered, as bars.
+// A bar chart of usage over time.
 
 import { h } from "./lib.js";
 import { t } from "./texts.js";
@@ -8,10 +8,10 @@ const HEIGHT = 110;
 
 /** @param {{ sums: [requests: number, tokens: number, waiting: number][] }} props */
 export function Chart({ sums }) {
-  const requests = sums.reduce((sum, one) => sum + one[0], 0);
-  const tokens = sums.reduce((sum, one) => sum + one[1], 0);
-  const waiting = Math.max(...sums.map((one) => one[2]), 0);
-  const most = Math.max(...sums.map((one) => one[1]), 1);
+  const requests = sums.reduce((sum, bucket) => sum + bucket[0], 0);
+  const tokens = sums.reduce((sum, bucket) => sum + bucket[1], 0);
+  const waiting = Math.max(...sums.map((bucket) => bucket[2]), 0);
+  const maxTokens = Math.max(...sums.map((bucket) => bucket[1]), 1);
   const step = WIDTH / sums.length;
   return h(
     "figure",
@@ -20,12 +20,12 @@ export function Chart({ sums }) {
       h(
         "svg",
         { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", "aria-hidden": "true" },
-        sums.map((one, at) => {
-          const height = one[1] === 0 ? 1 : Math.max(2, (one[1] / most) * HEIGHT);
+        sums.map((bucket, index) => {
+          const height = bucket[1] === 0 ? 1 : Math.max(2, (bucket[1] / maxTokens) * HEIGHT);
           return h("rect", {
-            key: at,
-            class: one[2] > 0 ? "waited" : undefined,
-            x: at * step + step * 0.12,
+            key: index,
+            class: bucket[2] > 0 ? "waited" : undefined,
+            x: index * step + step * 0.12,
             width: step * 0.76,
             y: HEIGHT - height,
             height,

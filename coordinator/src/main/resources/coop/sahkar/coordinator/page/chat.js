@@ -1,134 +1,140 @@
-// The page to talk with a model.
+// The chat page.
 
-import { ask } from "./asking.js";
-import { chats, newId, running } from "./chats.js";
+import { requestCompletion } from "./asking.js";
+import { activeRequests, chats, newId } from "./chats.js";
 import { Composer } from "./composer.js";
 import { h, useEffect, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
-import { Said } from "./message.js";
-import { get, Refusal } from "./server.js";
-import { Shelf } from "./shelf.js";
-import { isolated, number, spoken, t } from "./texts.js";
+import { ChatMessage } from "./message.js";
+import { ApiError, getJson } from "./server.js";
+import { ChatList } from "./shelf.js";
+import { bidiIsolate, formatNumber, getLanguage, t } from "./texts.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
 /** @typedef {{ id: string, name: string, ready: boolean }} Model */
 
-const LOOK_MILLIS = 15_000;
+const POLL_MILLIS = 15_000;
 const RETRY_MILLIS = 3_000;
 
-/** So many messages are drawn at first, and more when the reader wishes: a long chat stays fast. */
-const DRAWN = 40;
+/** The number of messages rendered at first and added on request. Keeps long chats fast. */
+const MESSAGES_PER_PAGE = 40;
 
-/** Within this of the end a reader is taken to be there, in pixels. */
-const NEAR_END = 60;
+const BOTTOM_THRESHOLD_PIXELS = 60;
 
-/** The models that can answer now, null until they are known; and whether nobody says so. */
+/**
+ * Polls for the models that are ready (null until loaded). `away` is true if the coordinator is
+ * unreachable.
+ */
 function useModels() {
   const [models, setModels] = useState(/** @type {Model[] | null} */ (null));
-  const [away, setAway] = useState(false);
+  const [unreachable, setUnreachable] = useState(false);
   useEffect(() => {
-    const look = async () => {
+    const refresh = async () => {
       try {
-        const list = await get("v1/models");
+        const list = await getJson("v1/models");
         setModels(list.data.filter((/** @type {Model} */ model) => model.ready));
-        setAway(false);
-      } catch (problem) {
-        setAway(!(problem instanceof Refusal));
-        if (problem instanceof Refusal && problem.status === 401) {
+        setUnreachable(false);
+      } catch (error) {
+        setUnreachable(!(error instanceof ApiError));
+        if (error instanceof ApiError && error.status === 401) {
           dispatchEvent(new Event("sahkar-key"));
         }
       }
     };
-    look();
-    const timer = setInterval(() => document.hidden || look(), away ? RETRY_MILLIS : LOOK_MILLIS);
-    addEventListener("sahkar-key-set", look);
+    refresh();
+    const timer = setInterval(
+      () => document.hidden || refresh(),
+      unreachable ? RETRY_MILLIS : POLL_MILLIS,
+    );
+    addEventListener("sahkar-key-set", refresh);
     return () => {
       clearInterval(timer);
-      removeEventListener("sahkar-key-set", look);
+      removeEventListener("sahkar-key-set", refresh);
     };
-  }, [away]);
-  return { models, away };
+  }, [unreachable]);
+  return { models, away: unreachable };
 }
 
 /**
- * Which chat is shown; null for a new one. The browser's history keeps it, so that a page that is
- * loaded again shows the same one, and "back" the one before.
- * @returns {[string | null, (id: string | null, anew: boolean) => void]} anew: whether "back" leads
- *     to what is shown now
+ * The id of the selected chat; null for a new chat. It is stored in the browser history, so a
+ * reload shows the same chat and "back" shows the previous one.
+ * @returns {[string | null, (id: string | null, pushHistory: boolean) => void]} with
+ *     `pushHistory`, "back" returns to the chat that is shown now
  */
-function useChosen() {
-  const kept = () => history.state?.chat ?? null;
-  const [chosen, setChosen] = useState(kept);
+function useSelectedChat() {
+  const idFromHistory = () => history.state?.chat ?? null;
+  const [selectedId, setSelectedId] = useState(idFromHistory);
   useEffect(() => {
-    const moved = () => setChosen(kept());
-    addEventListener("popstate", moved);
-    return () => removeEventListener("popstate", moved);
+    const onPopState = () => setSelectedId(idFromHistory());
+    addEventListener("popstate", onPopState);
+    return () => removeEventListener("popstate", onPopState);
   }, []);
-  const choose = (/** @type {string | null} */ id, /** @type {boolean} */ anew) => {
-    if (id !== kept()) {
-      history[anew ? "pushState" : "replaceState"]({ chat: id }, "");
+  const selectChat = (/** @type {string | null} */ id, /** @type {boolean} */ pushHistory) => {
+    if (id !== idFromHistory()) {
+      history[pushHistory ? "pushState" : "replaceState"]({ chat: id }, "");
     }
-    setChosen(id);
+    setSelectedId(id);
   };
-  return [chosen, choose];
+  return [selectedId, selectChat];
 }
 
-function nearEnd() {
-  return scrollY + innerHeight >= document.documentElement.scrollHeight - NEAR_END;
+function isNearBottom() {
+  return scrollY + innerHeight >= document.documentElement.scrollHeight - BOTTOM_THRESHOLD_PIXELS;
 }
 
 /**
- * Follows the text while the reader is at its end, and leaves alone whoever reads further up.
- * @param {unknown} shown what, when it changes, may have made the page longer
- * @param {string} id the chat's
- * @param {boolean} hidden whether another page is seen; who comes back finds the same place
+ * Follows new text while the user is at the bottom, and keeps the position if they scrolled up.
+ * Returns `away` (the user scrolled up) and `end` (scrolls to the bottom).
+ * @param {unknown} content a value that changes whenever the page may have grown
+ * @param {string} id the chat id
+ * @param {boolean} hidden whether another page is shown; the position is restored on return
  */
-function useEnd(shown, id, hidden) {
-  const atEnd = useRef(true);
-  const place = useRef(0);
-  const seen = useRef(false);
-  seen.current = !hidden;
-  const [away, setAway] = useState(false);
-  const end = () => {
+function useAutoScroll(content, id, hidden) {
+  const atBottom = useRef(true);
+  const scrollTop = useRef(0);
+  const visible = useRef(false);
+  visible.current = !hidden;
+  const [scrolledUp, setScrolledUp] = useState(false);
+  const scrollToBottom = () => {
     scrollTo({ top: document.documentElement.scrollHeight });
-    place.current = scrollY;
+    scrollTop.current = scrollY;
   };
   useEffect(() => {
-    const look = () => {
-      if (!seen.current) {
+    const onScroll = () => {
+      if (!visible.current) {
         return;
       }
-      place.current = scrollY;
-      atEnd.current = nearEnd();
-      setAway(!atEnd.current);
+      scrollTop.current = scrollY;
+      atBottom.current = isNearBottom();
+      setScrolledUp(!atBottom.current);
     };
-    addEventListener("scroll", look, { passive: true });
-    return () => removeEventListener("scroll", look);
+    addEventListener("scroll", onScroll, { passive: true });
+    return () => removeEventListener("scroll", onScroll);
   }, []);
   useLayoutEffect(() => {
-    atEnd.current = true;
-    place.current = 0;
+    atBottom.current = true;
+    scrollTop.current = 0;
   }, [id]);
   useLayoutEffect(() => {
     if (hidden) {
       return;
     }
-    if (atEnd.current) {
-      end();
+    if (atBottom.current) {
+      scrollToBottom();
     } else {
-      scrollTo({ top: place.current });
+      scrollTo({ top: scrollTop.current });
     }
   }, [hidden]);
   useLayoutEffect(() => {
-    // Scrolling is told a frame later: the reader may have gone up already.
-    const left = scrollY < place.current - NEAR_END && !nearEnd();
-    if (atEnd.current && seen.current && !left) {
-      end();
+    // Scroll events arrive a frame late, so the user may already have scrolled up.
+    const userScrolledUp = scrollY < scrollTop.current - BOTTOM_THRESHOLD_PIXELS && !isNearBottom();
+    if (atBottom.current && visible.current && !userScrolledUp) {
+      scrollToBottom();
     }
-  }, [shown]);
-  return { away, end };
+  }, [content]);
+  return { away: scrolledUp, end: scrollToBottom };
 }
 
-/** What is said before the first message: above all, who can read it. */
+/** The introduction shown before the first message, mainly about who can read the chat. */
 function Welcome() {
   const local = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
   return h(
@@ -146,7 +152,7 @@ function Welcome() {
 }
 
 /** @param {{ models: Model[], model: string, chat: Chat, change: (chat: Partial<Chat>) => void }} props */
-function Setup({ models, model, chat, change }) {
+function ChatSettings({ models, model, chat, change }) {
   return h(
     "div",
     { class: "setup" },
@@ -162,10 +168,12 @@ function Setup({ models, model, chat, change }) {
             value: model,
             onChange: (/** @type {any} */ event) => change({ model: event.target.value }),
           },
-          models.map((one) => h("option", { value: one.id, key: one.id }, one.id)),
+          models.map((candidate) =>
+            h("option", { value: candidate.id, key: candidate.id }, candidate.id),
+          ),
         ),
       ),
-    // Offered when the model was seen to think: no list says which do.
+    // Shown once the model has produced reasoning: the model list does not say which models do.
     (chat.quick || chat.messages.some((message) => message.thought)) &&
       h(
         "label",
@@ -195,75 +203,81 @@ function Setup({ models, model, chat, change }) {
 }
 
 /** @returns {Chat} */
-function blank() {
+function newChat() {
   return { id: newId(), title: "", model: "", system: "", changed: Date.now(), messages: [] };
 }
 
 /** @param {{ hidden: boolean }} props */
 export function ChatPage({ hidden }) {
-  const [, changed] = useState(0);
-  const [draft, setDraft] = useState(blank);
-  const [chosen, choose] = useChosen();
-  const { models, away: silent } = useModels();
+  const [, setRevision] = useState(0);
+  const [draft, setDraft] = useState(newChat);
+  const [selectedId, selectChat] = useSelectedChat();
+  const { models, away: unreachable } = useModels();
   useEffect(() => {
-    const listener = () => changed((count) => count + 1);
+    const listener = () => setRevision((count) => count + 1);
     chats.listeners.add(listener);
     return () => {
       chats.listeners.delete(listener);
     };
   }, []);
 
-  const chat = (chosen !== null && chats.get(chosen)) || draft;
-  const offered = models ?? [];
-  const model = offered.some((one) => one.id === chat.model) ? chat.model : (offered[0]?.id ?? "");
-  const busy = running.get(chat.id);
-  const [wish, setWish] = useState({ id: "", count: DRAWN });
-  const drawn = wish.id === chat.id ? wish.count : DRAWN;
-  // Not reckoned anew with each message: what somebody reads stays where it is.
-  const earlier = useMemo(() => Math.max(0, chat.messages.length - drawn), [chat.id, drawn]);
-  const { away, end } = useEnd(chat.messages, chat.id, hidden);
+  const chat = (selectedId !== null && chats.get(selectedId)) || draft;
+  const readyModels = models ?? [];
+  const model = readyModels.some((candidate) => candidate.id === chat.model)
+    ? chat.model
+    : (readyModels[0]?.id ?? "");
+  const activeRequest = activeRequests.get(chat.id);
+  const [expanded, setExpanded] = useState({ id: "", count: MESSAGES_PER_PAGE });
+  const visibleCount = expanded.id === chat.id ? expanded.count : MESSAGES_PER_PAGE;
+  // Not recomputed for each new message, so the text that the user is reading does not move.
+  const hiddenCount = useMemo(
+    () => Math.max(0, chat.messages.length - visibleCount),
+    [chat.id, visibleCount],
+  );
+  const { away: scrolledUp, end: scrollToBottom } = useAutoScroll(chat.messages, chat.id, hidden);
   useEffect(() => {
-    const whole = () => setWish({ id: chat.id, count: chat.messages.length });
-    addEventListener("beforeprint", whole);
-    return () => removeEventListener("beforeprint", whole);
+    const showAll = () => setExpanded({ id: chat.id, count: chat.messages.length });
+    addEventListener("beforeprint", showAll);
+    return () => removeEventListener("beforeprint", showAll);
   }, [chat]);
 
-  const change = (/** @type {Partial<Chat>} */ part) => {
-    const now = { ...chat, ...part };
+  const updateChat = (/** @type {Partial<Chat>} */ changes) => {
+    const updated = { ...chat, ...changes };
     if (chats.get(chat.id)) {
-      chats.put(now);
+      chats.put(updated);
     } else {
-      setDraft(now);
+      setDraft(updated);
     }
   };
   /** @param {import("./chats.js").Message[]} messages */
-  const go = (messages) => {
+  const submit = (messages) => {
     chats.put({ ...chat, messages, changed: Date.now() });
-    ask(chat.id, model);
+    requestCompletion(chat.id, model);
     if (chat === draft) {
-      choose(chat.id, false);
-      setDraft(blank());
+      selectChat(chat.id, false);
+      setDraft(newChat());
     }
-    end();
+    scrollToBottom();
   };
-  const say = (/** @type {string} */ text) => go([...chat.messages, { role: "user", text }]);
+  const sendMessage = (/** @type {string} */ text) =>
+    submit([...chat.messages, { role: "user", text }]);
   const actions = useRef(/** @type {any} */ ({}));
   Object.assign(actions.current, {
-    edit: (/** @type {number} */ at, /** @type {string} */ text) =>
-      go([...chat.messages.slice(0, at), { role: "user", text }]),
-    again: (/** @type {number} */ at) => go(chat.messages.slice(0, at)),
-    more: () => say(t("goOn")),
+    edit: (/** @type {number} */ index, /** @type {string} */ text) =>
+      submit([...chat.messages.slice(0, index), { role: "user", text }]),
+    again: (/** @type {number} */ index) => submit(chat.messages.slice(0, index)),
+    more: () => sendMessage(t("goOn")),
   });
 
   return h(
     "div",
     { class: "talk", hidden },
-    h(Shelf, {
+    h(ChatList, {
       chosen: chat.id,
       choose: (id) => {
-        choose(id, true);
+        selectChat(id, true);
         if (id === null) {
-          setDraft({ ...blank(), model: chat.model, quick: chat.quick });
+          setDraft({ ...newChat(), model: chat.model, quick: chat.quick });
         }
       },
     }),
@@ -273,59 +287,64 @@ export function ChatPage({ hidden }) {
       chat.messages.length === 0
         ? h(Welcome, {})
         : h("h1", { class: "unseen", dir: "auto" }, chat.title || t("untitled")),
-      h(Setup, { models: offered, model, chat, change }),
+      h(ChatSettings, { models: readyModels, model, chat, change: updateChat }),
       chat.model && model && chat.model !== model && chat.messages.length > 0
-        ? h("p", { class: "note" }, t("modelGone", { model: isolated(model) }))
+        ? h("p", { class: "note" }, t("modelGone", { model: bidiIsolate(model) }))
         : null,
-      earlier > 0 &&
+      hiddenCount > 0 &&
         h(
           "button",
           {
             type: "button",
             class: "newest",
-            onClick: () => setWish({ id: chat.id, count: drawn + DRAWN }),
+            onClick: () => setExpanded({ id: chat.id, count: visibleCount + MESSAGES_PER_PAGE }),
           },
-          `↑ ${t("earlier")} (${number(earlier)})`,
+          `↑ ${t("earlier")} (${formatNumber(hiddenCount)})`,
         ),
       h(
         "ol",
         { class: "messages" },
-        chat.messages.slice(earlier).map((message, place) => {
-          const at = earlier + place;
-          const last = at === chat.messages.length - 1;
-          return h(Said, {
-            key: `${chat.id} ${at}`,
+        chat.messages.slice(hiddenCount).map((message, offset) => {
+          const index = hiddenCount + offset;
+          const last = index === chat.messages.length - 1;
+          return h(ChatMessage, {
+            key: `${chat.id} ${index}`,
             message,
-            number: at,
-            idle: !busy,
+            number: index,
+            idle: !activeRequest,
             last,
-            doing: last && busy ? busy.doing : null,
+            doing: last && activeRequest ? activeRequest.doing : null,
             actions: actions.current,
-            language: spoken(),
+            language: getLanguage(),
           });
         }),
       ),
-      // Screen readers say what is new here, and an answer is too long for that while it grows.
+      // A live region for screen readers. A streaming response is too long to announce, so only its
+      // completion is.
       h(
         "p",
         { class: "unseen", role: "status" },
-        !busy && chat.messages.length > 0 && !chat.messages.at(-1)?.ended && t("answered"),
+        !activeRequest && chat.messages.length > 0 && !chat.messages.at(-1)?.ended && t("answered"),
       ),
       h(
         "div",
         { class: "foot" },
-        away &&
+        scrolledUp &&
           chat.messages.length > 0 &&
-          h("button", { type: "button", class: "newest", onClick: end }, `↓ ${t("newest")}`),
-        silent && h("p", { class: "problem", role: "status" }, t("away")),
-        !silent &&
+          h(
+            "button",
+            { type: "button", class: "newest", onClick: scrollToBottom },
+            `↓ ${t("newest")}`,
+          ),
+        unreachable && h("p", { class: "problem", role: "status" }, t("away")),
+        !unreachable &&
           models?.length === 0 &&
           h("p", { class: "problem", role: "status" }, t("noModel")),
         h(Composer, {
-          busy: busy !== undefined,
+          busy: activeRequest !== undefined,
           ready: model !== "",
-          send: say,
-          stop: () => busy?.stop.abort(),
+          send: sendMessage,
+          stop: () => activeRequest?.stop.abort(),
         }),
       ),
     ),

@@ -1,8 +1,8 @@
-// The reader's chats. They are kept in this browser's database and go nowhere else but into a file,
-// if the reader wishes.
+// The user's chats. They are stored in this browser's IndexedDB and leave it only when the user
+// exports them to a file.
 
 /**
- * A stage of the ring: a machine and its blocks, [first, end).
+ * A pipeline stage: a machine and its range of layers, [first, end).
  * @typedef {{ machine: string, blocks: [number, number] }} Stage
  */
 
@@ -10,16 +10,17 @@
  * @typedef {object} Message
  * @property {"user" | "assistant"} role
  * @property {string} text
- * @property {string} [thought] what the model thought before it answered
- * @property {Stage[]} [route] the machines that answer
+ * @property {string} [thought] the model's reasoning
+ * @property {Stage[]} [route] the stages that generate the response
  * @property {{ machine: string, heir: string, first: number }[]} [lost] machines that were replaced
- *     in mid-answer, by whom, and the first block of that one
- * @property {number} [tokens] how long the answer is
- * @property {number} [millis] from its first piece to its last
- * @property {"open" | "stopped" | "length" | "broken" | "failed"} [ended] if not by the model; open
- *     until it is complete, so that whoever closes the page in the middle sees later that it is not
- * @property {string} [problem] why it failed, in the coordinator's words
- * @property {string | null} [code] what the coordinator calls such a failure
+ *     during generation, each with its replacement (`heir`) and the replacement's first layer
+ * @property {number} [tokens] the number of completion tokens
+ * @property {number} [millis] the time from the first delta to the last
+ * @property {"open" | "stopped" | "length" | "broken" | "failed"} [ended] the finish reason;
+ *     unset if the model ended the response. It is "open" while streaming, so a response that was
+ *     interrupted by closing the page is later shown as incomplete
+ * @property {string} [problem] the coordinator's error message
+ * @property {string | null} [code] the coordinator's error code
  */
 
 /**
@@ -28,16 +29,16 @@
  * @property {string} title
  * @property {string} model
  * @property {string} system
- * @property {boolean} [quick] whether the model is not to think before it answers
+ * @property {boolean} [quick] whether reasoning is disabled
  * @property {number} changed Unix time in milliseconds
  * @property {Message[]} messages
  */
 
 const FORMAT = "sahkar-chats-1";
-const TITLE_CHARS = 60;
-const SAVE_MILLIS = 500;
+const MAX_TITLE_CHARS = 60;
+const SAVE_DELAY_MILLIS = 500;
 
-/** Not randomUUID: a page that came unencrypted has none. */
+/** Avoids `crypto.randomUUID`, which is unavailable on pages served over plain HTTP. */
 export function newId() {
   return [...crypto.getRandomValues(new Uint8Array(12))]
     .map((byte) => byte.toString(16).padStart(2, "0"))
@@ -45,39 +46,39 @@ export function newId() {
 }
 
 /** @returns {Promise<IDBDatabase>} */
-function database() {
-  return new Promise((opened, failed) => {
+function openDatabase() {
+  return new Promise((resolve, reject) => {
     const request = indexedDB.open("sahkar", 1);
     request.onupgradeneeded = () => request.result.createObjectStore("chats", { keyPath: "id" });
-    request.onsuccess = () => opened(request.result);
-    request.onerror = () => failed(request.error);
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
   });
 }
 
 /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
-function result(request) {
-  return new Promise((done, failed) => {
-    request.onsuccess = () => done(request.result);
-    request.onerror = () => failed(request.error);
+function awaitRequest(request) {
+  return new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
   });
 }
 
-/** @param {Chat} one @param {Chat} other */
-function newestFirst(one, other) {
-  return other.changed - one.changed;
+/** @param {Chat} a @param {Chat} b */
+function newestFirst(a, b) {
+  return b.changed - a.changed;
 }
 
 /**
- * What goes on, by the id of its chat.
+ * Requests in flight, by chat id. `doing` is the status text shown to the user.
  * @type {Map<string, { stop: AbortController, doing: string }>}
  */
-export const running = new Map();
+export const activeRequests = new Map();
 
-class Chats {
+class ChatStore {
   constructor() {
-    /** Newest first; never changed, but replaced. @type {Chat[]} */
+    /** Newest first. The array is replaced, never mutated. @type {Chat[]} */
     this.all = [];
-    /** Whether they outlive the page. */
+    /** Whether chats are being persisted. */
     this.kept = true;
     /** @type {Set<() => void>} */
     this.listeners = new Set();
@@ -87,17 +88,17 @@ class Chats {
     this.later = undefined;
     /** @type {IDBDatabase | undefined} */
     this.base = undefined;
-    /** Tells other tabs of this browser which chats have changed. @type {BroadcastChannel | undefined} */
+    /** Notifies this browser's other tabs of changed chats. @type {BroadcastChannel | undefined} */
     this.tabs = undefined;
   }
 
   async load() {
     try {
-      this.base = await database();
+      this.base = await openDatabase();
       const store = this.base.transaction("chats").objectStore("chats");
-      const stored = /** @type {Chat[]} */ (await result(store.getAll()));
+      const stored = /** @type {Chat[]} */ (await awaitRequest(store.getAll()));
       this.all = stored
-        .map((chat) => ({ ...chat, changed: moment(chat.changed) }))
+        .map((chat) => ({ ...chat, changed: pastTimeOrNow(chat.changed) }))
         .sort(newestFirst);
       this.tabs = new BroadcastChannel("sahkar-chats");
       this.tabs.onmessage = (event) => this.follow(event.data);
@@ -108,6 +109,7 @@ class Chats {
     this.tell();
   }
 
+  /** Notifies the listeners. */
   tell() {
     for (const listener of this.listeners) {
       listener();
@@ -139,23 +141,23 @@ class Chats {
     this.unsaved.delete(id);
     this.base?.transaction("chats", "readwrite").objectStore("chats").delete(id);
     this.tabs?.postMessage({ removed: id });
-    this.saveSoon(); // what had no room before
+    this.saveSoon(); // retries chats that did not fit in storage before
     this.tell();
   }
 
   /**
-   * Does what another tab did: deletes a chat, also if it was saved here meanwhile, or reads those
-   * that were written, but for what is being written here.
-   * @param {{ removed?: string, written?: string[] }} news
+   * Applies another tab's changes: deletes a removed chat, even if this tab has saved it since, and
+   * reloads written chats, except those that this tab is modifying.
+   * @param {{ removed?: string, written?: string[] }} changes
    */
   async follow({ removed, written = [] }) {
     if (removed && this.get(removed)) {
       this.remove(removed);
     }
     const store = this.base?.transaction("chats").objectStore("chats");
-    const found = await Promise.all(written.map((id) => store && result(store.get(id))));
+    const found = await Promise.all(written.map((id) => store && awaitRequest(store.get(id))));
     for (const chat of found) {
-      if (chat && !running.has(chat.id) && !this.unsaved.has(chat.id)) {
+      if (chat && !activeRequests.has(chat.id) && !this.unsaved.has(chat.id)) {
         this.replace(chat);
       }
     }
@@ -163,7 +165,7 @@ class Chats {
   }
 
   saveSoon() {
-    this.later ??= setTimeout(() => this.save(), SAVE_MILLIS);
+    this.later ??= setTimeout(() => this.save(), SAVE_DELAY_MILLIS);
   }
 
   save() {
@@ -189,73 +191,73 @@ class Chats {
           transaction.objectStore("chats").put(chat);
         }
       }
-      transaction.commit(); // a page that closes does not come to do so by itself
+      transaction.commit(); // a page that is closing would not get to auto-commit
     }
   }
 
-  /** @param {boolean} kept */
-  keep(kept) {
-    if (this.kept !== kept) {
-      this.kept = kept;
+  /** Records whether chats are being persisted. @param {boolean} persistent */
+  keep(persistent) {
+    if (this.kept !== persistent) {
+      this.kept = persistent;
       this.tell();
     }
   }
 
-  /** All chats as a file. */
+  /** Serializes all chats for export. */
   exported() {
     return JSON.stringify({ format: FORMAT, chats: this.all }, null, 1);
   }
 
   /**
-   * Adds the chats of such a file; those that are here already stay as they are.
-   * @param {string} text
+   * Imports the chats of an exported file. Existing chats are left unchanged.
+   * @param {string} json
    * @returns {number} how many were added
-   * @throws if it is no such file
+   * @throws if the text is not a chat export
    */
-  import(text) {
-    const file = JSON.parse(text);
+  import(json) {
+    const file = JSON.parse(json);
     if (file?.format !== FORMAT || !Array.isArray(file.chats)) {
       throw new Error("not a file of chats");
     }
-    const fresh = file.chats
-      .map(read)
+    const newChats = file.chats
+      .map(parseChat)
       .filter(
         (/** @type {Chat} */ chat) =>
           (chat.title || chat.messages.length > 0) && !this.get(chat.id),
       );
-    for (const chat of fresh) {
+    for (const chat of newChats) {
       this.put(chat);
     }
-    return fresh.length;
+    return newChats.length;
   }
 }
 
 /** @param {unknown} value */
-function text(value) {
+function stringOrEmpty(value) {
   return typeof value === "string" ? value : "";
 }
 
-/** @param {unknown} value when a chat changed @returns {number} the same, or now if that cannot be */
-function moment(value) {
+/** @param {unknown} value a chat's modification time @returns {number} */
+function pastTimeOrNow(value) {
   const now = Date.now();
   const changed = Number(value);
   return changed > 0 && changed < now ? changed : now;
 }
 
-/** @param {any} value a chat as some file has it @returns {Chat} */
-function read(value) {
+/** @param {any} value an unvalidated chat from an imported file @returns {Chat} */
+function parseChat(value) {
   return {
-    id: text(value?.id) || newId(),
-    title: text(value?.title),
-    model: text(value?.model),
-    system: text(value?.system),
+    id: stringOrEmpty(value?.id) || newId(),
+    title: stringOrEmpty(value?.title),
+    model: stringOrEmpty(value?.model),
+    system: stringOrEmpty(value?.system),
     quick: value?.quick === true,
-    changed: moment(value?.changed),
+    changed: pastTimeOrNow(value?.changed),
     messages: (Array.isArray(value?.messages) ? value.messages : []).map(
       (/** @type {any} */ message) => ({
         role: message?.role === "user" ? "user" : "assistant",
-        text: text(message?.text),
-        thought: text(message?.thought),
+        text: stringOrEmpty(message?.text),
+        thought: stringOrEmpty(message?.thought),
       }),
     ),
   };
@@ -264,7 +266,7 @@ function read(value) {
 /** @param {string} question */
 export function titleOf(question) {
   const line = question.trim().split("\n", 1)[0];
-  return line.length > TITLE_CHARS ? `${line.slice(0, TITLE_CHARS)}…` : line;
+  return line.length > MAX_TITLE_CHARS ? `${line.slice(0, MAX_TITLE_CHARS)}…` : line;
 }
 
-export const chats = new Chats();
+export const chats = new ChatStore();

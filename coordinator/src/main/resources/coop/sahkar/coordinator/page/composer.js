@@ -1,52 +1,53 @@
-// Where the reader writes.
+// The message input box.
 
 import { h, useEffect, useLayoutEffect, useRef, useState } from "./lib.js";
 import { t } from "./texts.js";
 
-const FIELD = "write";
-const UNSENT = "sahkar.unsent";
+const INPUT_ID = "write";
+const DRAFT_STORAGE_KEY = "sahkar.unsent";
 
-function onTouchScreen() {
+function isTouchScreen() {
   return matchMedia("(pointer: coarse)").matches;
 }
 
-/** What was typed and not sent: phones often load a page anew on which somebody comes back. */
-function unsent() {
+/** Restores unsent text: phones often reload a page when the user returns to it. */
+function loadDraft() {
   try {
-    return sessionStorage.getItem(UNSENT) ?? "";
+    return sessionStorage.getItem(DRAFT_STORAGE_KEY) ?? "";
   } catch {
     return "";
   }
 }
 
 /** @param {string} text */
-function keep(text) {
+function saveDraft(text) {
   try {
-    sessionStorage.setItem(UNSENT, text);
+    sessionStorage.setItem(DRAFT_STORAGE_KEY, text);
   } catch {
-    // Too long, or nothing is kept here: then it holds while the page does.
+    // The text is too long or storage is unavailable: the draft lasts until the page is unloaded.
   }
 }
 
-/** Lets the reader begin to write; not on a touch screen, where a keyboard would cover half the page. */
-export function beginToWrite() {
-  if (!onTouchScreen()) {
-    document.getElementById(FIELD)?.focus();
+/** Focuses the input, except on touch screens, where the keyboard would cover half the page. */
+export function focusComposer() {
+  if (!isTouchScreen()) {
+    document.getElementById(INPUT_ID)?.focus();
   }
 }
 
 /**
- * Whether a key means "send". While an input method composes, as for Hindi or Japanese, Enter
- * belongs to it; older browsers say so by the code 229 only. On a touch screen it begins a line.
+ * Whether a key press means "send". During IME composition, as for Hindi or Japanese, Enter belongs
+ * to the IME; older browsers signal this only with key code 229. On touch screens, Enter inserts a
+ * line break.
  * @param {KeyboardEvent} event
  */
-export function sends(event) {
+export function isSendKey(event) {
   return (
     event.key === "Enter" &&
     !event.shiftKey &&
     !event.isComposing &&
     event.keyCode !== 229 &&
-    !onTouchScreen()
+    !isTouchScreen()
   );
 }
 
@@ -54,10 +55,10 @@ export function sends(event) {
  * @param {{ busy: boolean, ready: boolean, send: (text: string) => void, stop: () => void }} props
  */
 export function Composer({ busy, ready, send, stop }) {
-  const [text, write] = useState(unsent);
-  const setText = (/** @type {string} */ changed) => {
-    write(changed);
-    keep(changed);
+  const [text, setTextState] = useState(loadDraft);
+  const setText = (/** @type {string} */ newText) => {
+    setTextState(newText);
+    saveDraft(newText);
   };
   const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
   useLayoutEffect(() => {
@@ -68,12 +69,12 @@ export function Composer({ busy, ready, send, stop }) {
   }, [text]);
   useEffect(() => {
     if (document.activeElement === document.body) {
-      beginToWrite();
+      focusComposer();
     }
   }, []);
   const button = useRef(/** @type {HTMLButtonElement | null} */ (null));
   useLayoutEffect(() => {
-    // What was pressed to ask again is gone: whoever uses a keyboard goes on here.
+    // The button that regenerated the response is gone, so move keyboard focus here.
     if (busy && document.activeElement === document.body) {
       button.current?.focus();
     }
@@ -86,8 +87,8 @@ export function Composer({ busy, ready, send, stop }) {
       setText("");
     }
   };
-  const halt = (/** @type {Event} */ event) => {
-    event.preventDefault(); // by then it is the button that sends
+  const onStopClick = (/** @type {Event} */ event) => {
+    event.preventDefault(); // by the time of the default action, this is the Send button
     stop();
   };
   return h(
@@ -101,7 +102,7 @@ export function Composer({ busy, ready, send, stop }) {
     },
     h("textarea", {
       ref: field,
-      id: FIELD,
+      id: INPUT_ID,
       rows: 1,
       dir: "auto",
       "aria-label": t("write"),
@@ -109,15 +110,15 @@ export function Composer({ busy, ready, send, stop }) {
       value: text,
       onInput: (/** @type {any} */ event) => setText(event.target.value),
       onKeyDown: (/** @type {KeyboardEvent} */ event) => {
-        if (sends(event)) {
+        if (isSendKey(event)) {
           event.preventDefault();
           submit();
         }
       },
     }),
     busy
-      ? h("button", { type: "button", class: "main", ref: button, onClick: halt }, t("stop"))
-      : // Not disabled without a text: whoever pressed "Stop" would lose the place.
+      ? h("button", { type: "button", class: "main", ref: button, onClick: onStopClick }, t("stop"))
+      : // Stays enabled without text; otherwise pressing "Stop" would lose keyboard focus.
         h("button", { class: "main", disabled: !ready }, t("send")),
   );
 }

@@ -1,121 +1,122 @@
-// What pages ask of the coordinator and do there: what is under way, and what went wrong.
+// Hooks and components for API requests: loading, progress, errors and confirmation.
 
-import { focused, h, useEffect, useState } from "./lib.js";
-import { get, Refusal } from "./server.js";
-import { meaning, t } from "./texts.js";
+import { focusOnMount, h, useEffect, useState } from "./lib.js";
+import { ApiError, getJson } from "./server.js";
+import { t, textForCode } from "./texts.js";
 
 /**
- * What a coordinator refused: in the reader's language where there is a sentence for it, and in the
- * coordinator's own words, which say more.
- * @param {string} words
+ * Renders an API error: a localized text if there is one for its code, and the coordinator's more
+ * detailed message.
+ * @param {string} message
  * @param {string | null} [code]
  */
-export function refused(words, code) {
-  const plainly = meaning("refused", code);
+export function renderApiError(message, code) {
+  const localized = textForCode("refused", code);
   return h(
     "p",
     { class: "problem", role: "alert" },
-    plainly,
-    h(plainly ? "small" : "span", { lang: "en" }, words),
+    localized,
+    h(localized ? "small" : "span", { lang: "en" }, message),
   );
 }
 
-/** What went wrong; who has to show a key is asked for it. @param {unknown} problem */
-function shown(problem) {
-  if (problem === null) {
+/** @param {unknown} error */
+function renderError(error) {
+  if (error === null) {
     return null;
   }
-  return problem instanceof Refusal
-    ? refused(problem.message, problem.code)
+  return error instanceof ApiError
+    ? renderApiError(error.message, error.code)
     : h("p", { class: "problem", role: "alert" }, t("away"));
 }
 
-/** @param {unknown} problem */
-function askForKey(problem) {
-  if (problem instanceof Refusal && problem.status === 401) {
+/** @param {unknown} error */
+function promptForKeyIfUnauthorized(error) {
+  if (error instanceof ApiError && error.status === 401) {
     dispatchEvent(new Event("sahkar-key"));
   }
 }
 
 /**
- * What a path tells, asked again when a key is shown or forgotten.
- * @param {string} path empty to ask nothing
- * @param {number} [everyMillis] how often to look whether it has changed; not at all without
- * @param {unknown} [news] what, when it changes, changes the answer
- * @returns {{ value: any, problem: any, again: () => void }} null until it is known
+ * Fetches JSON from a path, and fetches it again when the API key is set or removed.
+ * @param {string} path empty to fetch nothing
+ * @param {number} [pollMillis] the polling interval; no polling by default
+ * @param {unknown} [dependency] a value whose change triggers a new fetch
+ * @returns {{ value: any, problem: any, again: () => void }} `value` is null until loaded,
+ *     `problem` is the rendered error, and `again` reloads
  */
-export function useTold(path, everyMillis = 0, news = null) {
+export function useFetch(path, pollMillis = 0, dependency = null) {
   const [value, setValue] = useState(/** @type {any} */ (null));
-  const [problem, setProblem] = useState(/** @type {unknown} */ (null));
-  const [tries, setTries] = useState(0);
-  const again = () => setTries((count) => count + 1);
+  const [error, setError] = useState(/** @type {unknown} */ (null));
+  const [attempt, setAttempt] = useState(0);
+  const reload = () => setAttempt((count) => count + 1);
   useEffect(() => {
-    let wanted = path !== "";
-    const look = () =>
-      get(path).then(
-        (found) => {
-          if (wanted) {
-            setValue(found);
-            setProblem(null);
+    let active = path !== "";
+    const load = () =>
+      getJson(path).then(
+        (response) => {
+          if (active) {
+            setValue(response);
+            setError(null);
           }
         },
-        (refusal) => {
-          if (wanted) {
-            setProblem(refusal);
-            askForKey(refusal);
+        (failure) => {
+          if (active) {
+            setError(failure);
+            promptForKeyIfUnauthorized(failure);
           }
         },
       );
-    if (wanted) {
-      look();
+    if (active) {
+      load();
     } else {
       setValue(null);
     }
     const timer =
-      wanted && everyMillis ? setInterval(() => document.hidden || look(), everyMillis) : undefined;
+      active && pollMillis ? setInterval(() => document.hidden || load(), pollMillis) : undefined;
     return () => {
-      wanted = false;
+      active = false;
       clearInterval(timer);
     };
-  }, [path, tries, news]);
+  }, [path, attempt, dependency]);
   useEffect(() => {
-    addEventListener("sahkar-key-set", again);
-    return () => removeEventListener("sahkar-key-set", again);
+    addEventListener("sahkar-key-set", reload);
+    return () => removeEventListener("sahkar-key-set", reload);
   }, []);
-  return { value, problem: shown(problem), again };
+  return { value, problem: renderError(error), again: reload };
 }
 
 /**
- * Does one thing at a time. What fails is said, and whatever was typed stays where it is.
- * @returns {{ busy: boolean, problem: any, run: (deed: () => Promise<unknown>) => Promise<boolean> }}
- *     run tells whether it was done
+ * Runs one action at a time. On failure it reports the error and leaves the user's input in place.
+ * @returns {{ busy: boolean, problem: any, run: (action: () => Promise<unknown>) => Promise<boolean> }}
+ *     `problem` is the rendered error; `run` resolves to whether the action succeeded
  */
-export function useDeed() {
+export function useAction() {
   const [busy, setBusy] = useState(false);
-  const [problem, setProblem] = useState(/** @type {unknown} */ (null));
-  const run = async (/** @type {() => Promise<unknown>} */ deed) => {
+  const [error, setError] = useState(/** @type {unknown} */ (null));
+  const run = async (/** @type {() => Promise<unknown>} */ action) => {
     setBusy(true);
-    setProblem(null);
+    setError(null);
     try {
-      await deed();
+      await action();
       return true;
-    } catch (refusal) {
-      setProblem(refusal);
-      askForKey(refusal);
+    } catch (failure) {
+      setError(failure);
+      promptForKeyIfUnauthorized(failure);
       return false;
     } finally {
       setBusy(false);
     }
   };
-  return { busy, problem: shown(problem), run };
+  return { busy, problem: renderError(error), run };
 }
 
 /**
- * A button for what cannot be undone, or not easily: it asks once more.
- * @param {{ label: string, name: string, disabled: boolean, go: () => void }} props name: what a
- *     screen reader says
+ * A button that asks for confirmation, for actions that are hard or impossible to undo.
+ * @param {{ label: string, name: string, disabled: boolean, go: () => void }} props `name` is the
+ *     accessible name; `go` runs after confirmation
  */
-export function Sure({ label, name, disabled, go }) {
+export function ConfirmButton({ label, name, disabled, go }) {
   const [step, setStep] = useState(/** @type {"" | "asked" | "back"} */ (""));
   return step === "asked"
     ? h(
@@ -126,7 +127,7 @@ export function Sure({ label, name, disabled, go }) {
           {
             type: "button",
             class: "grave",
-            ref: focused,
+            ref: focusOnMount,
             disabled,
             onClick: () => {
               setStep("back");
@@ -141,7 +142,7 @@ export function Sure({ label, name, disabled, go }) {
         "button",
         {
           type: "button",
-          ref: step === "back" ? focused : undefined,
+          ref: step === "back" ? focusOnMount : undefined,
           "aria-label": name,
           disabled,
           onClick: () => setStep("asked"),

@@ -1,99 +1,122 @@
-// What needs an operator, the most urgent first: what the pool's picture shows, and what the
-// coordinator finds on its own machine.
+// Problems that need an operator, most urgent first: those derived from pool state, and those that
+// the coordinator detects on its own machine.
 
-import { useTold } from "./deeds.js";
+import { useFetch } from "./deeds.js";
 import { Command } from "./join.js";
 import { h, useMemo } from "./lib.js";
-import { sentences } from "./pool.js";
-import { day, duration, isolated, machines, meaning, size, spoken, t } from "./texts.js";
+import { replicationMessages } from "./pool.js";
+import {
+  bidiIsolate,
+  formatBytes,
+  formatDate,
+  formatDuration,
+  formatMachineCount,
+  getLanguage,
+  t,
+  textForCode,
+} from "./texts.js";
 
 /** @typedef {import("./pool.js").Pool} Pool */
-/** @typedef {import("./texts.js").Word} Word */
+/** @typedef {import("./texts.js").TextKey} TextKey */
 
 const URGENCIES = /** @type {const} */ (["now", "soon", "later"]);
-const LOOK_MILLIS = 60_000;
+const POLL_MILLIS = 60_000;
 
-/** Clocks that differ by less are right enough for tickets and certificates. */
-const CLOCKS_DIFFER_SECONDS = 30;
+/** A smaller skew is harmless for tickets and certificates. */
+const MAX_CLOCK_SKEW_SECONDS = 30;
 
 /**
  * @typedef {object} Finding
  * @property {"now" | "soon" | "later"} urgency
- * @property {string} what
- * @property {string} mend most often a command
- * @property {"machine" | "pool"} [where] of what the coordinator itself says, in English
- * @property {string} [code] of what the coordinator itself says
- * @property {Record<string, string | number>} [values] what its sentence names
+ * @property {string} what a description of the problem
+ * @property {string} mend the remedy, usually a command
+ * @property {"machine" | "pool"} [where] the scope; set only on the coordinator's English findings
+ * @property {string} [code] set only on findings from the coordinator
+ * @property {Record<string, string | number>} [values] the values of the message's placeholders
  */
 
-/** What a finding names, as people say it; amounts have their unit at the end of the name. @param {Finding} found */
-function said({ values = {} }) {
+/**
+ * Formats a finding's values for display. The suffix of a value's name gives its unit.
+ * @param {Finding} finding
+ */
+function formatValues({ values = {} }) {
   return Object.fromEntries(
     Object.entries(values).map(([name, value]) => {
       if (typeof value === "string") {
-        return [name, name === "day" ? day(value) : isolated(value)];
+        return [name, name === "day" ? formatDate(value) : bidiIsolate(value)];
       }
       if (name.endsWith("_bytes")) {
-        return [name, size(value)];
+        return [name, formatBytes(value)];
       }
       const seconds = Math.round(value / 1000);
-      return [name, name.endsWith("_millis") ? duration(seconds * 1000) : value];
+      return [name, name.endsWith("_millis") ? formatDuration(seconds * 1000) : value];
     }),
   );
 }
 
-/** In the reader's language, where there is a sentence for it. @param {Finding} found @returns {Finding} */
-function translated(found) {
-  const values = said(found);
-  const what = meaning("finding", found.code, values);
-  const mend = meaning("mend", found.code, values) || found.mend;
-  return what ? { ...found, what, mend, where: undefined } : found;
+/**
+ * Translates a finding if there is a text for its code.
+ * @param {Finding} finding
+ * @returns {Finding}
+ */
+function localize(finding) {
+  const values = formatValues(finding);
+  const description = textForCode("finding", finding.code, values);
+  const remedy = textForCode("mend", finding.code, values) || finding.mend;
+  return description ? { ...finding, what: description, mend: remedy, where: undefined } : finding;
 }
 
-/** What the pool's picture shows to be wrong. @param {Pool} pool @returns {Finding[]} */
-function ofPool(pool) {
+/** The problems that are visible in pool state. @param {Pool} pool @returns {Finding[]} */
+function poolFindings(pool) {
   const { known, present, failing, unreachable, excluded } = pool.machines;
   /** @type {Finding[]} */
-  const all = pool.led
+  const findings = pool.led
     ? []
     : [{ urgency: "now", what: t("leaderless"), mend: "sahkar coordinator status" }];
   for (const model of pool.models) {
-    const least = Math.min(...model.holders.map((stretch) => stretch[2]));
-    for (const said of least > 1 ? [] : sentences(model)) {
-      const urgency = least === 0 ? "now" : "soon";
-      all.push({ urgency, what: `${model.name}: ${said}`, mend: "sahkar worker" });
+    const minReplicas = Math.min(...model.holders.map((range) => range[2]));
+    for (const warning of minReplicas > 1 ? [] : replicationMessages(model)) {
+      const urgency = minReplicas === 0 ? "now" : "soon";
+      findings.push({ urgency, what: `${model.name}: ${warning}`, mend: "sahkar worker" });
     }
   }
-  /** @type {[number, Finding["urgency"], Word, string][]} */
-  const counted = [
+  /** @type {[number, Finding["urgency"], TextKey, string][]} */
+  const machineProblems = [
     [failing, "soon", "machinesFailing", "sahkar workers"],
     [unreachable, "soon", "machinesUnreachable", "sahkar worker --advertise HOST"],
     [excluded, "later", "machinesExcluded", "sahkar workers readmit ID"],
     [known - present, "later", "machinesAway", "sahkar workers forget ID"],
   ];
-  for (const [count, urgency, word, mend] of counted) {
+  for (const [count, urgency, textKey, remedy] of machineProblems) {
     if (count > 0) {
-      all.push({ urgency, what: t(word, { count: machines(count) }), mend });
+      findings.push({
+        urgency,
+        what: t(textKey, { count: formatMachineCount(count) }),
+        mend: remedy,
+      });
     }
   }
-  return all;
+  return findings;
 }
 
 /**
- * What the coordinator found, but for what the pool's picture shows in the reader's language.
- * @param {{ now: number, data: Finding[] } | null} told
+ * The coordinator's findings about its own machine, plus any clock skew. Its findings about the
+ * pool are dropped, because `poolFindings` reports them in the user's language.
+ * @param {{ now: number, data: Finding[] } | null} response
  * @returns {Finding[]}
  */
-function ofMachine(told) {
-  const apart = told ? Math.round(Math.abs(Date.now() / 1000 - told.now)) : 0;
-  const all = (told?.data ?? []).filter((one) => one.where === "machine").map(translated);
-  return apart < CLOCKS_DIFFER_SECONDS
-    ? all
+function machineFindings(response) {
+  const skewSeconds = response ? Math.round(Math.abs(Date.now() / 1000 - response.now)) : 0;
+  const findings = (response?.data ?? [])
+    .filter((finding) => finding.where === "machine")
+    .map(localize);
+  return skewSeconds < MAX_CLOCK_SKEW_SECONDS
+    ? findings
     : [
-        ...all,
+        ...findings,
         {
           urgency: "soon",
-          what: t("clocksDiffer", { time: duration(apart * 1000) }),
+          what: t("clocksDiffer", { time: formatDuration(skewSeconds * 1000) }),
           mend: "timedatectl set-ntp true",
         },
       ];
@@ -101,21 +124,24 @@ function ofMachine(told) {
 
 /** @param {{ pool: Pool }} props */
 export function Findings({ pool }) {
-  const told = useTold("v1/findings", LOOK_MILLIS);
-  const here = useMemo(() => ofMachine(told.value), [told.value, spoken()]);
-  const found = [...ofPool(pool), ...here].sort(
-    (one, other) => URGENCIES.indexOf(one.urgency) - URGENCIES.indexOf(other.urgency),
+  const response = useFetch("v1/findings", POLL_MILLIS);
+  const localFindings = useMemo(
+    () => machineFindings(response.value),
+    [response.value, getLanguage()],
+  );
+  const findings = [...poolFindings(pool), ...localFindings].sort(
+    (a, b) => URGENCIES.indexOf(a.urgency) - URGENCIES.indexOf(b.urgency),
   );
   return h(
     "section",
     { "aria-labelledby": "findings" },
     h("h2", { id: "findings" }, t("findings")),
-    told.problem,
-    found.length === 0 && told.value && h("p", {}, t("fine")),
+    response.problem,
+    findings.length === 0 && response.value && h("p", {}, t("fine")),
     h(
       "ul",
       { class: "findings" },
-      found.map(({ urgency, what, mend, where }) =>
+      findings.map(({ urgency, what, mend, where }) =>
         h(
           "li",
           { key: what },

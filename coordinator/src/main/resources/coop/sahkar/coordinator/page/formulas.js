@@ -1,91 +1,95 @@
-// Formulas in an answer, as models write them: in TeX, between $ and $, $$ and $$, \( and \), or \[
-// and \]. They stay as written until what sets them has come, and where it cannot read them.
+// TeX formulas in a response, delimited by $…$, $$…$$, \(…\) or \[…\]. The source text is shown
+// until KaTeX has loaded, and wherever KaTeX cannot parse it.
 
-import { escaped, typesetter } from "./lib.js";
+import { escapeHtml, loadTypesetter } from "./lib.js";
 
 /**
- * What stands alone. One that is not closed yet is taken to go on, lest its lines become lists; an
- * empty line ends it, lest it take the rest of the answer. Like those below it has a longest length,
- * since a model may write nothing but beginnings.
+ * A display formula. An unclosed one extends to the end of the text, so that its lines are not
+ * parsed as lists; a blank line ends it, so that it cannot swallow the rest of the response. Like
+ * the patterns below it has a maximum length, because a model may emit nothing but opening
+ * delimiters.
  */
 const BLOCK =
   /^ {0,3}(?:\$\$(?:[^$\n]|\$(?!\$)|\n(?![ \t]*\n)){1,4000}(?:\$\$|$)|\\\[(?:[^\\\n]|\\(?!\])|\n(?![ \t]*\n)){1,4000}(?:\\\]|$))[ \t]*(?:\n+|$)/;
 
-const LINE = /^ {0,3}(?:\$\$|\\\[)/m;
+const BLOCK_START = /^ {0,3}(?:\$\$|\\\[)/m;
 
-/** Within a text. Not what stands between two sums of money, or two variables of a shell. */
+/** An inline formula. Does not match the text between two prices or two shell variables. */
 const INLINE =
   /^(?:\$\$[^$\n]{1,400}\$\$|\\\[(?:[^\\\n]|\\(?!\])|\n(?![ \t]*\n)){1,400}\\\]|\\\((?:[^\\\n]|\\(?!\))|\n(?![ \t]*\n)){1,400}\\\)|\$(?!\s)(?:\\.|[^$\\\n]){0,400}(?:\\.|[^$\\\s])\$(?![\w$]))/;
 
 /**
  * @param {"equation" | "formula"} name
  * @param {"block" | "inline"} level
- * @param {RegExp} form
+ * @param {RegExp} pattern
  * @param {(text: string) => number | undefined} start
  * @returns {import("marked").TokenizerAndRendererExtension}
  */
-function extension(name, level, form, start) {
+function extension(name, level, pattern, start) {
   return {
     name,
     level,
     start,
     tokenizer: (text) => {
-      const found = form.exec(text);
-      return found ? { type: name, raw: found[0] } : undefined;
+      const match = pattern.exec(text);
+      return match ? { type: name, raw: match[0] } : undefined;
     },
     renderer: ({ raw }) => {
-      const written = `<span class="formula">${escaped(raw.trim())}</span>`;
-      return level === "block" ? `<p>${written}</p>` : written;
+      const html = `<span class="formula">${escapeHtml(raw.trim())}</span>`;
+      return level === "block" ? `<p>${html}</p>` : html;
     },
   };
 }
 
-/** For what reads Markdown, which else would take the signs of a formula for its own. */
-export const formulas = [
+/** Extensions for Marked, which would otherwise parse a formula's characters as Markdown. */
+export const formulaExtensions = [
   extension("equation", "block", BLOCK, (text) => {
-    const at = text.search(LINE);
-    return at >= 0 && BLOCK.test(text.slice(at)) ? at : undefined;
+    const index = text.search(BLOCK_START);
+    return index >= 0 && BLOCK.test(text.slice(index)) ? index : undefined;
   }),
-  // Text ends at a backslash anyway.
+  // Marked's text tokenizer already stops at a backslash.
   extension("formula", "inline", INLINE, (text) => {
-    const at = text.indexOf("$");
-    return at >= 0 ? at : undefined;
+    const index = text.indexOf("$");
+    return index >= 0 ? index : undefined;
   }),
 ];
 
-/** @param {import("./lib.js").Typesetter} typesetter @param {HTMLElement} place */
-function set(typesetter, place) {
-  const [, open, formula] =
-    /^(\$\$?|\\[([])([\s\S]*?)(?:\$\$?|\\[)\]])$/.exec(place.textContent ?? "") ?? [];
-  place.classList.add("set");
+/** @param {import("./lib.js").Typesetter} typesetter @param {HTMLElement} element */
+function typesetFormula(typesetter, element) {
+  const [, delimiter, formula] =
+    /^(\$\$?|\\[([])([\s\S]*?)(?:\$\$?|\\[)\]])$/.exec(element.textContent ?? "") ?? [];
+  element.classList.add("set");
   if (!formula) {
     return;
   }
-  const drawn = document.createElement("span");
-  const displayMode = open === "$$" || open === "\\[";
+  const rendered = document.createElement("span");
+  const displayMode = delimiter === "$$" || delimiter === "\\[";
   try {
-    typesetter.render(formula, drawn, { displayMode, output: "mathml", strict: false });
+    typesetter.render(formula, rendered, { displayMode, output: "mathml", strict: false });
   } catch {
-    return; // it stays as written
+    return; // leave the source text
   }
-  place.replaceChildren(drawn);
+  element.replaceChildren(rendered);
   if (displayMode) {
-    place.classList.add("wide");
-    place.tabIndex = 0;
+    element.classList.add("wide");
+    element.tabIndex = 0;
   }
 }
 
 /** @type {import("./lib.js").Typesetter | undefined} */
-let ready;
+let katex;
 
-/** Sets the formulas of an answer: at once, but for the first. @param {HTMLElement} place */
-export async function typeset(place) {
+/**
+ * Typesets the formulas in a response: synchronously, once KaTeX has loaded.
+ * @param {HTMLElement} container
+ */
+export async function typeset(container) {
   /** @type {NodeListOf<HTMLElement>} */
-  const found = place.querySelectorAll(".formula:not(.set)");
-  if (found.length > 0) {
-    ready ??= await typesetter();
-    for (const formula of found) {
-      set(ready, formula);
+  const elements = container.querySelectorAll(".formula:not(.set)");
+  if (elements.length > 0) {
+    katex ??= await loadTypesetter();
+    for (const formula of elements) {
+      typesetFormula(katex, formula);
     }
   }
 }

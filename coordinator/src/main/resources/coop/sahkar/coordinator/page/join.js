@@ -1,16 +1,16 @@
-// The page that says what to type to lend a computer.
+// The page that shows the commands for contributing a computer to the pool.
 
-import { useDeed } from "./deeds.js";
+import { useAction } from "./deeds.js";
 import { h, useState } from "./lib.js";
-import { act } from "./server.js";
-import { copied, duration, t } from "./texts.js";
+import { sendJson } from "./server.js";
+import { copyToClipboard, formatDuration, t } from "./texts.js";
 
 /** @typedef {"linux" | "macos" | "windows"} System */
 
 const SYSTEMS = { linux: "Linux", macos: "macOS", windows: "Windows" };
 
 /** @returns {System} */
-function here() {
+function detectSystem() {
   const agent = navigator.userAgent;
   if (/Windows/.test(agent)) {
     return "windows";
@@ -18,7 +18,7 @@ function here() {
   return /Macintosh|iPhone|iPad/.test(agent) ? "macos" : "linux";
 }
 
-/** @param {{ command: string }} props */
+/** A shell command with a copy button. @param {{ command: string }} props */
 export function Command({ command }) {
   return h(
     "div",
@@ -31,7 +31,7 @@ export function Command({ command }) {
         "button",
         {
           type: "button",
-          onClick: (/** @type {any} */ event) => copied(command, event.currentTarget),
+          onClick: (/** @type {any} */ event) => copyToClipboard(command, event.currentTarget),
         },
         t("copy"),
       ),
@@ -41,10 +41,10 @@ export function Command({ command }) {
 }
 
 /**
- * What starts a worker for the coordinator that this page comes from.
- * @param {{ certificates: boolean, gigabytes: number, local: boolean }} how
+ * The command that starts a worker for the coordinator that served this page.
+ * @param {{ certificates: boolean, gigabytes: number, local: boolean }} options
  */
-export function command({ certificates, gigabytes, local }) {
+export function workerCommand({ certificates, gigabytes, local }) {
   const parts = ["./sahkar worker", `--memory ${gigabytes}G`];
   if (certificates) {
     parts.push("--listen 0.0.0.0:7400", "--join token");
@@ -60,20 +60,24 @@ export function command({ certificates, gigabytes, local }) {
   return parts.join(" ");
 }
 
-/** A token that lets this machine in, for who may make one. */
-function OwnToken() {
-  const deed = useDeed();
+/** Creates a join token for this machine. Shown to users who are allowed to create one. */
+function JoinTokenStep() {
+  const action = useAction();
   const [token, setToken] = useState("");
-  const make = () =>
-    deed.run(async () => setToken((await act("POST", "v1/join-tokens", {})).token));
+  const createToken = () =>
+    action.run(async () => setToken((await sendJson("POST", "v1/join-tokens", {})).token));
   return h(
     "li",
     {},
-    h("p", {}, t("stepTokenOwn", { time: duration(3_600_000) })),
+    h("p", {}, t("stepTokenOwn", { time: formatDuration(3_600_000) })),
     token
       ? h(Command, { command: `echo '${token}' > token` })
-      : h("button", { type: "button", disabled: deed.busy, onClick: make }, t("tokenMake")),
-    deed.problem,
+      : h(
+          "button",
+          { type: "button", disabled: action.busy, onClick: createToken },
+          t("tokenMake"),
+        ),
+    action.problem,
   );
 }
 
@@ -82,7 +86,7 @@ function OwnToken() {
  *     pool: import("./pool.js").Pool | null }} props
  */
 export function JoinPage({ account, pool }) {
-  const [system, setSystem] = useState(here);
+  const [system, setSystem] = useState(detectSystem);
   const [gigabytes, setGigabytes] = useState(4);
   const local = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
   const certificates = pool?.certificates ?? location.protocol === "https:";
@@ -128,12 +132,12 @@ export function JoinPage({ account, pool }) {
         h("li", {}, h("p", {}, t("stepWindows")), h(Command, { command: "wsl --install" })),
       h("li", {}, h("p", {}, t("stepGet"))),
       certificates &&
-        (account?.invites ? h(OwnToken, {}) : h("li", {}, h("p", {}, t("stepToken")))),
+        (account?.invites ? h(JoinTokenStep, {}) : h("li", {}, h("p", {}, t("stepToken")))),
       h(
         "li",
         {},
         h("p", {}, t(local && !certificates ? "stepRunHere" : "stepRun")),
-        h(Command, { command: command({ certificates, gigabytes, local }) }),
+        h(Command, { command: workerCommand({ certificates, gigabytes, local }) }),
         !certificates && !local && h("p", { class: "problem" }, t("openPool")),
       ),
       h("li", {}, h("p", {}, t("stepSee"))),

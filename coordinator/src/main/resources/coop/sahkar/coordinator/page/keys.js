@@ -1,10 +1,10 @@
-// API keys: to make one, to see whose there are, to end one.
+// Creates, lists and revokes API keys.
 
-import { Sure, useDeed, useTold } from "./deeds.js";
+import { ConfirmButton, useAction, useFetch } from "./deeds.js";
 import { Command } from "./join.js";
 import { h, useState } from "./lib.js";
-import { act } from "./server.js";
-import { isolated, moment, t } from "./texts.js";
+import { sendJson } from "./server.js";
+import { bidiIsolate, formatTime, t } from "./texts.js";
 
 /**
  * @typedef {object} Key
@@ -19,18 +19,20 @@ import { isolated, moment, t } from "./texts.js";
 
 const ROLES = /** @type {const} */ (["member", "service", "operator"]);
 
-/** @param {{ made: () => void }} props */
-function NewKey({ made }) {
-  const deed = useDeed();
+/** `made` is called after a key has been created. @param {{ made: () => void }} props */
+function NewKeyForm({ made }) {
+  const action = useAction();
   const [latest, setLatest] = useState(
     /** @type {{ account: string, secret: string } | null} */ (null),
   );
   const create = async (/** @type {any} */ event) => {
     event.preventDefault();
     const form = event.target;
-    const wish = Object.fromEntries(new FormData(form));
-    const done = await deed.run(async () => setLatest(await act("POST", "v1/keys", wish)));
-    if (done) {
+    const request = Object.fromEntries(new FormData(form));
+    const succeeded = await action.run(async () =>
+      setLatest(await sendJson("POST", "v1/keys", request)),
+    );
+    if (succeeded) {
       form.reset();
       made();
     }
@@ -51,55 +53,60 @@ function NewKey({ made }) {
         ),
       ),
       h("label", {}, t("keyNote"), h("input", { name: "label", maxLength: 64 })),
-      h("button", { class: "main", disabled: deed.busy }, t("keyNew")),
+      h("button", { class: "main", disabled: action.busy }, t("keyNew")),
     ),
-    deed.problem,
+    action.problem,
     latest &&
       h(
         "div",
         { class: "card", role: "status" },
-        h("p", {}, t("keySecret", { who: isolated(latest.account) })),
+        h("p", {}, t("keySecret", { who: bidiIsolate(latest.account) })),
         h(Command, { command: latest.secret }),
       ),
   ];
 }
 
 /** @param {{ one: Key, busy: boolean, revoke: () => void }} props */
-function Row({ one, busy, revoke }) {
+function KeyRow({ one: apiKey, busy, revoke }) {
   return h(
     "tr",
     {},
-    h("th", { scope: "row" }, h("bdi", {}, one.account), h("small", {}, h("bdi", {}, one.label))),
-    h("td", { "data-label": t("role") }, t(`role_${one.role}`)),
-    h("td", { "data-label": t("since") }, moment(one.created_at)),
+    h(
+      "th",
+      { scope: "row" },
+      h("bdi", {}, apiKey.account),
+      h("small", {}, h("bdi", {}, apiKey.label)),
+    ),
+    h("td", { "data-label": t("role") }, t(`role_${apiKey.role}`)),
+    h("td", { "data-label": t("since") }, formatTime(apiKey.created_at)),
     h(
       "td",
       {},
-      one.revoked_at === null
-        ? h(Sure, {
+      apiKey.revoked_at === null
+        ? h(ConfirmButton, {
             label: t("revoke"),
-            name: t("revokeNamed", { who: one.account, id: one.id }),
+            name: t("revokeNamed", { who: apiKey.account, id: apiKey.id }),
             disabled: busy,
             go: revoke,
           })
-        : h("small", {}, t("revoked", { when: moment(one.revoked_at) })),
+        : h("small", {}, t("revoked", { when: formatTime(apiKey.revoked_at) })),
     ),
   );
 }
 
 export function Keys() {
-  const keys = useTold("v1/keys");
-  const deed = useDeed();
+  const keys = useFetch("v1/keys");
+  const action = useAction();
   /** @type {Key[]} */
-  const all = keys.value?.data ?? [];
+  const apiKeys = keys.value?.data ?? [];
   return h(
     "section",
     { "aria-labelledby": "keys" },
     h("h2", { id: "keys" }, t("keys")),
-    h(NewKey, { made: keys.again }),
+    h(NewKeyForm, { made: keys.again }),
     keys.problem,
-    deed.problem,
-    all.length > 0 &&
+    action.problem,
+    apiKeys.length > 0 &&
       h(
         "table",
         { class: "machines keys" },
@@ -118,14 +125,14 @@ export function Keys() {
         h(
           "tbody",
           {},
-          all.map((one) =>
-            h(Row, {
-              key: one.id,
-              one,
-              busy: deed.busy,
+          apiKeys.map((apiKey) =>
+            h(KeyRow, {
+              key: apiKey.id,
+              one: apiKey,
+              busy: action.busy,
               revoke: () =>
-                deed.run(async () => {
-                  await act("DELETE", `v1/keys/${one.id}`);
+                action.run(async () => {
+                  await sendJson("DELETE", `v1/keys/${apiKey.id}`);
                   keys.again();
                 }),
             }),

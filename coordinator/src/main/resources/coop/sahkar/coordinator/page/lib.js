@@ -1,76 +1,79 @@
-// The libraries, which come as plain scripts, by their names and types.
+// Typed exports for the third-party libraries, which are loaded as plain scripts.
 
-const all = /** @type {any} */ (globalThis);
+const globals = /** @type {any} */ (globalThis);
 
 /** @type {typeof import("preact")} */
-const preact = all.preact;
+const preact = globals.preact;
 /** @type {typeof import("preact/hooks")} */
-const hooks = all.preactHooks;
+const hooks = globals.preactHooks;
 
 export const { h, render } = preact;
 export const { useEffect, useLayoutEffect, useMemo, useRef, useState } = hooks;
 
 /** @type {typeof import("marked").Marked} */
-export const Marked = all.marked.Marked;
+export const Marked = globals.marked.Marked;
 /** @type {import("dompurify").DOMPurify} */
-export const purify = all.DOMPurify;
+export const purify = globals.DOMPurify;
 
 /** @typedef {import("preact").ComponentChildren} Children */
 
-const SIGNS = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#39;" };
+const HTML_ENTITIES = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#39;" };
 
-/** For HTML. @param {string} text */
-export function escaped(text) {
-  return text.replace(/[&<>"']/g, (sign) => SIGNS[/** @type {keyof typeof SIGNS} */ (sign)]);
+/** @param {string} text */
+export function escapeHtml(text) {
+  return text.replace(
+    /[&<>"']/g,
+    (character) => HTML_ENTITIES[/** @type {keyof typeof HTML_ENTITIES} */ (character)],
+  );
 }
 
-/** As the `ref` of what somebody goes on with: whoever uses a keyboard is there when it appears. */
-export function focused(/** @type {HTMLElement | null} */ element) {
+/** A `ref` callback that moves keyboard focus to an element when it appears. */
+export function focusOnMount(/** @type {HTMLElement | null} */ element) {
   element?.focus();
 }
 
-/** Lets our own files be loaded as scripts, and nothing else, where browsers ask for such a word. */
-const policy = all.trustedTypes?.createPolicy("sahkar", {
+/** Allows only our own files to be loaded as scripts, in browsers that enforce Trusted Types. */
+const trustedTypesPolicy = globals.trustedTypes?.createPolicy("sahkar", {
   createScriptURL: (/** @type {string} */ name) => new URL(name, import.meta.url).href,
 });
 
 /**
- * What is used of highlight.js.
+ * The part of the highlight.js API that we use.
  * @typedef {object} Highlighter
  * @property {(name: string) => unknown} getLanguage
  * @property {(code: string, options: { language: string }) => { value: string }} highlight
  */
 
 /**
- * What is used of KaTeX.
+ * The part of the KaTeX API that we use.
  * @typedef {object} Typesetter
- * @property {(formula: string, place: Element, options: object) => void} render
+ * @property {(formula: string, element: Element, options: object) => void} render
  */
 
 /**
- * A library that comes when it is first needed: each is as large as all the rest.
+ * Loads a library on first use: each is as large as all the other scripts together.
  * @template T
- * @param {string} name of the file
- * @param {string} variable that the file sets
+ * @param {string} name the file name
+ * @param {string} variable the global variable that the file defines
  * @returns {() => Promise<T>}
  */
-function later(name, variable) {
+function lazyLibrary(name, variable) {
   /** @type {Promise<T> | undefined} */
   let library;
   return () => {
-    library ??= new Promise((found, failed) => {
+    library ??= new Promise((resolve, reject) => {
       const script = document.createElement("script");
-      script.onload = () => found(all[variable]);
-      script.onerror = failed;
-      script.src = policy?.createScriptURL(name) ?? new URL(name, import.meta.url).href;
+      script.onload = () => resolve(globals[variable]);
+      script.onerror = reject;
+      script.src = trustedTypesPolicy?.createScriptURL(name) ?? new URL(name, import.meta.url).href;
       document.head.append(script);
     });
     return library;
   };
 }
 
-/** What colours code. @type {() => Promise<Highlighter>} */
-export const highlight = later("./highlight.js", "hljs");
+/** @type {() => Promise<Highlighter>} */
+export const loadHighlighter = lazyLibrary("./highlight.js", "hljs");
 
-/** What sets formulas. @type {() => Promise<Typesetter>} */
-export const typesetter = later("./katex.js", "katex");
+/** @type {() => Promise<Typesetter>} */
+export const loadTypesetter = lazyLibrary("./katex.js", "katex");

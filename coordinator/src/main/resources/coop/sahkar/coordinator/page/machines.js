@@ -1,15 +1,16 @@
-// The pool's machines, a page at a time: there may be ten thousand.
+// The pool's machines, paginated because there may be ten thousand.
 
-import { useTold } from "./deeds.js";
+import { useFetch } from "./deeds.js";
 import { h, useState } from "./lib.js";
-import { named } from "./ring.js";
-import { blocks, moment, number, percent, size, t } from "./texts.js";
+import { renderMachineName } from "./ring.js";
+import { formatBytes, formatLayers, formatNumber, formatPercent, formatTime, t } from "./texts.js";
 
-const PAGE = 25;
-const LOOK_MILLIS = 10_000;
+const PAGE_SIZE = 25;
+const POLL_MILLIS = 10_000;
 
 /**
- * @typedef {object} Part
+ * A shard: a range of a model's layers on one machine.
+ * @typedef {object} Shard
  * @property {string} model
  * @property {[number, number]} blocks
  * @property {string} state
@@ -23,56 +24,57 @@ const LOOK_MILLIS = 10_000;
  * @property {"serving" | "preparing" | "failing" | "unreachable" | "spare" | "waiting" | "leaving" | "excluded" | "away"} doing
  * @property {number} since
  * @property {number} memory_bytes
- * @property {number} card_bytes how much of it is on graphics cards
+ * @property {number} card_bytes the part of `memory_bytes` that is GPU memory
  * @property {number} threads
  * @property {string} library
  * @property {number} weight_bytes_per_second
  * @property {number} load_percent
- * @property {Part[]} parts
+ * @property {Shard[]} parts
  */
 
 /** @param {Machine} machine */
-function doing(machine) {
-  const parts = machine.parts.filter((part) => part.state === "fetching");
-  const done = parts.reduce((sum, part) => sum + part.bytes_done, 0);
-  const total = parts.reduce((sum, part) => sum + part.bytes_total, 0);
-  return t(`doing_${machine.doing}`, { percent: percent(done, total) });
+function statusText(machine) {
+  const downloading = machine.parts.filter((part) => part.state === "fetching");
+  const done = downloading.reduce((sum, part) => sum + part.bytes_done, 0);
+  const total = downloading.reduce((sum, part) => sum + part.bytes_total, 0);
+  return t(`doing_${machine.doing}`, { percent: formatPercent(done, total) });
 }
 
 /**
- * @param {{ machine: Machine, act?: (machine: Machine) => import("./lib.js").Children }} props act:
- *     what can be done with it
+ * @param {{ machine: Machine, act?: (machine: Machine) => import("./lib.js").Children }} props
+ *     `act` renders the actions for the machine
  */
-function Row({ machine, act }) {
+function MachineRow({ machine, act }) {
   return h(
     "tr",
     { class: machine.doing },
-    h("th", { scope: "row" }, named(machine.machine)),
+    h("th", { scope: "row" }, renderMachineName(machine.machine)),
     h(
       "td",
       { "data-label": t("does") },
-      doing(machine),
+      statusText(machine),
       machine.parts.map((part) =>
         h(
           "small",
           { key: part.model + part.blocks[0] },
           h("bdi", {}, part.model.split("@")[0]),
           ", ",
-          blocks(part.blocks[0], part.blocks[1]),
+          formatLayers(part.blocks[0], part.blocks[1]),
         ),
       ),
     ),
     h(
       "td",
       { "data-label": t("lends") },
-      size(machine.memory_bytes),
-      machine.card_bytes > 0 && h("small", {}, t("onCards", { size: size(machine.card_bytes) })),
+      formatBytes(machine.memory_bytes),
+      machine.card_bytes > 0 &&
+        h("small", {}, t("onCards", { size: formatBytes(machine.card_bytes) })),
       h(
         "small",
         {},
         t("threads", { count: machine.threads }),
         machine.weight_bytes_per_second > 0 &&
-          `, ${t("perSecond", { size: size(machine.weight_bytes_per_second) })}`,
+          `, ${t("perSecond", { size: formatBytes(machine.weight_bytes_per_second) })}`,
       ),
       machine.library && h("small", {}, h("bdi", {}, machine.library)),
     ),
@@ -86,22 +88,22 @@ function Row({ machine, act }) {
         "aria-label": t("load"),
       }),
       " ",
-      number(machine.load_percent / 100, { style: "percent" }),
+      formatNumber(machine.load_percent / 100, { style: "percent" }),
     ),
-    h("td", { "data-label": t("since") }, machine.since ? moment(machine.since) : ""),
+    h("td", { "data-label": t("since") }, machine.since ? formatTime(machine.since) : ""),
     act && h("td", {}, act(machine)),
   );
 }
 
 /**
- * Which part of a long list is seen, and the way to the others.
+ * Shows the visible range of a long list, with Previous and Next buttons.
  * @param {{ page: { total: number, first: number, data: unknown[] }, size: number,
  *     go: (first: number) => void }} props
  */
-export function Pages({ page, size: most, go }) {
+export function Pagination({ page, size: pageSize, go }) {
   const { total, first } = page;
   const last = first + page.data.length;
-  if (total <= most) {
+  if (total <= pageSize) {
     return null;
   }
   return h(
@@ -109,45 +111,45 @@ export function Pages({ page, size: most, go }) {
     { class: "pages" },
     h(
       "button",
-      { type: "button", disabled: first === 0, onClick: () => go(Math.max(0, first - most)) },
+      { type: "button", disabled: first === 0, onClick: () => go(Math.max(0, first - pageSize)) },
       t("before"),
     ),
     t("shown", { first: first + 1, last, total }),
     h(
       "button",
-      { type: "button", disabled: last >= total, onClick: () => go(first + most) },
+      { type: "button", disabled: last >= total, onClick: () => go(first + pageSize) },
       t("after"),
     ),
   );
 }
 
-/** What machines do that somebody should look at, if any do. @param {import("./pool.js").Pool} pool */
-function troubles({ machines }) {
+/** The problem states that at least one machine is in. @param {import("./pool.js").Pool} pool */
+function problemStates({ machines }) {
   const { known, present, failing, unreachable, excluded } = machines;
   const counts = { failing, unreachable, excluded, away: known - present };
   return /** @type {(keyof typeof counts)[]} */ (Object.keys(counts)).filter(
-    (trouble) => counts[trouble] > 0,
+    (state) => counts[state] > 0,
   );
 }
 
 /**
  * @param {{ pool: import("./pool.js").Pool, done: number,
- *     act?: (machine: Machine) => import("./lib.js").Children }} props act: what can be done with a
- *     machine; done: how much was
+ *     act?: (machine: Machine) => import("./lib.js").Children }} props `act` renders the actions for
+ *     a machine; `done` counts completed actions, and a change reloads the list
  */
 export function Machines({ pool, done, act }) {
   const [first, setFirst] = useState(0);
-  const [wish, setWish] = useState({ name: "", trouble: "" });
-  const all = troubles(pool);
-  const trouble = all.find((one) => one === wish.trouble);
-  const search = trouble ?? wish.name;
-  const seek = (/** @type {Partial<typeof wish>} */ wanted) => {
-    setWish({ name: "", trouble: "", ...wanted });
+  const [filter, setFilter] = useState({ name: "", trouble: "" });
+  const states = problemStates(pool);
+  const selectedState = states.find((state) => state === filter.trouble);
+  const search = selectedState ?? filter.name;
+  const applyFilter = (/** @type {Partial<typeof filter>} */ newFilter) => {
+    setFilter({ name: "", trouble: "", ...newFilter });
     setFirst(0);
   };
-  const query = new URLSearchParams({ first: String(first), count: String(PAGE), search });
+  const query = new URLSearchParams({ first: String(first), count: String(PAGE_SIZE), search });
   /** @type {{ total: number, first: number, data: Machine[] } | null} */
-  const page = useTold(`v1/pool/machines?${query}`, LOOK_MILLIS, done).value;
+  const page = useFetch(`v1/pool/machines?${query}`, POLL_MILLIS, done).value;
   if (page === null) {
     return null;
   }
@@ -159,22 +161,22 @@ export function Machines({ pool, done, act }) {
       type: "search",
       "aria-label": t("search"),
       placeholder: t("search"),
-      value: wish.name,
-      onInput: (/** @type {any} */ event) => seek({ name: event.target.value }),
+      value: filter.name,
+      onInput: (/** @type {any} */ event) => applyFilter({ name: event.target.value }),
     }),
     h(
       "div",
       { class: "choice" },
-      all.map((one) =>
+      states.map((state) =>
         h(
           "button",
           {
             type: "button",
-            key: one,
-            "aria-pressed": one === trouble,
-            onClick: () => seek({ trouble: one === trouble ? "" : one }),
+            key: state,
+            "aria-pressed": state === selectedState,
+            onClick: () => applyFilter({ trouble: state === selectedState ? "" : state }),
           },
-          t(`only_${one}`),
+          t(`only_${state}`),
         ),
       ),
     ),
@@ -198,9 +200,9 @@ export function Machines({ pool, done, act }) {
           h(
             "tbody",
             {},
-            page.data.map((machine) => h(Row, { machine, act, key: machine.machine })),
+            page.data.map((machine) => h(MachineRow, { machine, act, key: machine.machine })),
           ),
         ),
-    h(Pages, { page, size: PAGE, go: setFirst }),
+    h(Pagination, { page, size: PAGE_SIZE, go: setFirst }),
   );
 }

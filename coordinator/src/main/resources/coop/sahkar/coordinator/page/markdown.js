@@ -1,27 +1,27 @@
-// Makes of what a model wrote something to look at, in which nothing can run and nothing loads.
-// Tags that a model writes stay text, but for a few.
+// Renders model output as HTML that cannot run scripts or load resources. HTML tags in the output
+// are escaped, with a few exceptions.
 
-import { formulas } from "./formulas.js";
-import { escaped, Marked, purify } from "./lib.js";
+import { formulaExtensions } from "./formulas.js";
+import { escapeHtml, Marked, purify } from "./lib.js";
 
-/** A block longer than this is shown as it is written: parsing it would hold up the page. */
-export const LONGEST_BLOCK = 20_000;
+/** A longer block is shown as plain text, because parsing it would freeze the page. */
+export const MAX_BLOCK_CHARS = 20_000;
 
-/** What Markdown has no signs for, and models write in tables and formulas. */
-const HARMLESS = /^<\/?(?:br|kbd|sub|sup) ?\/?>$/i;
+/** Tags that have no Markdown equivalent and that models use in tables and formulas. */
+const HARMLESS_TAG = /^<\/?(?:br|kbd|sub|sup) ?\/?>$/i;
 
 const marked = new Marked({
   gfm: true,
   breaks: true,
-  extensions: formulas,
+  extensions: formulaExtensions,
   renderer: {
-    html: ({ text }) => (HARMLESS.test(text) ? text : escaped(text)),
-    image: ({ href, text }) => `<a href="${escaped(href)}">${escaped(text || href)}</a>`,
+    html: ({ text }) => (HARMLESS_TAG.test(text) ? text : escapeHtml(text)),
+    image: ({ href, text }) => `<a href="${escapeHtml(href)}">${escapeHtml(text || href)}</a>`,
     checkbox: ({ checked }) => (checked ? "☑ " : "☐ "),
   },
 });
 
-const ALLOWED = {
+const SANITIZER_CONFIG = {
   ALLOWED_TAGS:
     "a b blockquote br code del em h1 h2 h3 h4 h5 h6 hr i kbd li ol p pre span strong sub sup table tbody td th thead tr ul".split(
       " ",
@@ -35,44 +35,43 @@ const ALLOWED = {
 };
 
 /**
- * Signs that turn round the direction of what follows could make code read otherwise than it
- * runs, so they are shown.
+ * Makes bidirectional control characters visible: they could make code read differently from how it
+ * runs.
  * @param {string} text
  */
-export function withoutTurns(text) {
+export function escapeBidiControls(text) {
   return text.replace(
     /[\u202a-\u202e\u2066-\u2069]/g,
-    (sign) => `⟨U+${sign.charCodeAt(0).toString(16).toUpperCase()}⟩`,
+    (character) => `⟨U+${character.charCodeAt(0).toString(16).toUpperCase()}⟩`,
   );
 }
 
 /** @param {string} html @returns {DocumentFragment} */
-export function clean(html) {
-  return /** @type {any} */ (purify.sanitize(html, ALLOWED));
+export function sanitize(html) {
+  return /** @type {any} */ (purify.sanitize(html, SANITIZER_CONFIG));
 }
 
 /** @typedef {{ raw: string, type: string }} Token */
 
 /**
- * Cuts text into blocks.
  * @param {string} text
  * @returns {Token[]}
  */
-export function blocks(text) {
+export function parseBlocks(text) {
   return /** @type {any} */ (marked.lexer(text));
 }
 
 /**
- * Draws blocks.
  * @param {Token[]} tokens
  */
-export function drawn(tokens) {
-  const fragment = clean(marked.parser(/** @type {any} */ (tokens)));
+export function renderBlocks(tokens) {
+  const fragment = sanitize(marked.parser(/** @type {any} */ (tokens)));
   for (const link of fragment.querySelectorAll("a")) {
     link.target = "_blank";
     link.rel = "noopener noreferrer nofollow";
   }
-  // Not each item or cell: a list or table runs one way, with its marks and columns.
+  // Set per block, not per item or cell: a list or table has one direction, including its markers
+  // and columns.
   for (const block of fragment.children) {
     if (!block.matches("pre, table")) {
       block.setAttribute("dir", "auto");

@@ -1,47 +1,50 @@
-// One message of a chat, and what can be done with it.
+// One chat message and its actions.
 
 import { Answer } from "./answer.js";
-import { sends } from "./composer.js";
-import { refused } from "./deeds.js";
-import { focused, h, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
-import { withoutTurns } from "./markdown.js";
+import { isSendKey } from "./composer.js";
+import { renderApiError } from "./deeds.js";
+import { focusOnMount, h, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
+import { escapeBidiControls } from "./markdown.js";
 import { Ring } from "./ring.js";
-import { copied, number, t } from "./texts.js";
+import { copyToClipboard, formatNumber, t } from "./texts.js";
 
 /** @typedef {import("./chats.js").Message} Message */
 
 /**
  * @typedef {object} Actions
- * @property {(number: number, text: string) => void} edit says it otherwise, and asks again
- * @property {(number: number) => void} again has the model answer once more
- * @property {() => void} more has the model go on where its last answer ended
+ * @property {(number: number, text: string) => void} edit replaces a question and resubmits it
+ * @property {(number: number) => void} again regenerates a response
+ * @property {() => void} more asks the model to continue its last response
  */
 
-/** Questions with more letters or lines are folded. */
-const LONG = 1_500;
-const LINES = 20;
+/** Questions with more characters or lines are collapsed. */
+const COLLAPSE_CHARS = 1_500;
+const COLLAPSE_LINES = 20;
 
-/** @param {{ text: string, done: (text: string | null) => void }} props */
+/**
+ * `done` receives the edited text, or null if the edit is cancelled.
+ * @param {{ text: string, done: (text: string | null) => void }} props
+ */
 function Editor({ text, done }) {
-  const [changed, setChanged] = useState(text);
+  const [draft, setDraft] = useState(text);
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    done(changed.trim() || null);
+    done(draft.trim() || null);
   };
   return h(
     "form",
     { class: "editor", onSubmit: submit },
     h("textarea", {
       "aria-label": t("write"),
-      ref: focused,
+      ref: focusOnMount,
       dir: "auto",
       rows: Math.min(12, text.split("\n").length + 1),
-      value: changed,
-      onInput: (/** @type {any} */ event) => setChanged(event.target.value),
+      value: draft,
+      onInput: (/** @type {any} */ event) => setDraft(event.target.value),
       onKeyDown: (/** @type {KeyboardEvent} */ event) => {
         if (event.key === "Escape") {
           done(null);
-        } else if (sends(event)) {
+        } else if (isSendKey(event)) {
           submit(event);
         }
       },
@@ -53,16 +56,16 @@ function Editor({ text, done }) {
 }
 
 /** @param {{ message: Message, number: number, idle: boolean, actions: Actions }} props */
-function Question({ message, number: at, idle, actions }) {
+function UserMessage({ message, number: index, idle, actions }) {
   const [editing, setEditing] = useState(false);
-  const [whole, setWhole] = useState(false);
-  const edited = useRef(false);
+  const [expanded, setExpanded] = useState(false);
+  const wasEditing = useRef(false);
   const button = useRef(/** @type {HTMLButtonElement | null} */ (null));
   useLayoutEffect(() => {
-    if (edited.current) {
+    if (wasEditing.current) {
       button.current?.focus();
     }
-    edited.current = editing;
+    wasEditing.current = editing;
   }, [editing]);
   if (editing) {
     return h(Editor, {
@@ -70,19 +73,21 @@ function Question({ message, number: at, idle, actions }) {
       done: (text) => {
         setEditing(false);
         if (text !== null) {
-          actions.edit(at, text);
+          actions.edit(index, text);
         }
       },
     });
   }
-  const long = message.text.length > LONG || message.text.split("\n", LINES + 1).length > LINES;
+  const long =
+    message.text.length > COLLAPSE_CHARS ||
+    message.text.split("\n", COLLAPSE_LINES + 1).length > COLLAPSE_LINES;
   return h(
     "div",
     { class: "question" },
     h(
       "div",
-      { class: long && !whole ? "said folded" : "said", dir: "auto" },
-      withoutTurns(message.text),
+      { class: long && !expanded ? "said folded" : "said", dir: "auto" },
+      escapeBidiControls(message.text),
     ),
     (idle || long) &&
       h(
@@ -91,8 +96,8 @@ function Question({ message, number: at, idle, actions }) {
         long &&
           h(
             "button",
-            { type: "button", "aria-expanded": whole, onClick: () => setWhole(!whole) },
-            t(whole ? "lessText" : "wholeText"),
+            { type: "button", "aria-expanded": expanded, onClick: () => setExpanded(!expanded) },
+            t(expanded ? "lessText" : "wholeText"),
           ),
         idle &&
           h("button", { type: "button", ref: button, onClick: () => setEditing(true) }, t("edit")),
@@ -101,16 +106,18 @@ function Question({ message, number: at, idle, actions }) {
 }
 
 /** @param {Message} message */
-function speed(message) {
+function renderSpeed(message) {
   if (!message.tokens || !message.millis) {
     return null;
   }
-  const rate = number((message.tokens * 1000) / message.millis, { maximumSignificantDigits: 2 });
+  const rate = formatNumber((message.tokens * 1000) / message.millis, {
+    maximumSignificantDigits: 2,
+  });
   return h("span", { class: "speed" }, t("speed", { tokens: message.tokens, rate }));
 }
 
 /** @param {Message} message */
-function ending(message) {
+function renderFinishReason(message) {
   switch (message.ended) {
     case "stopped":
       return h("p", { class: "note" }, t("stopped"));
@@ -121,7 +128,7 @@ function ending(message) {
     case "broken":
       return h("p", { class: "problem", role: "alert" }, t(message.text ? "broken" : "unreached"));
     case "failed":
-      return refused(message.problem ?? "", message.code);
+      return renderApiError(message.problem ?? "", message.code);
     default:
       return null;
   }
@@ -131,7 +138,7 @@ function ending(message) {
  * @param {{ message: Message, number: number, idle: boolean, last: boolean, doing: string | null,
  *     actions: Actions }} props
  */
-function Reply({ message, number: at, idle, last, doing, actions }) {
+function AssistantMessage({ message, number: index, idle, last, doing, actions }) {
   const live = doing !== null;
   return h(
     "div",
@@ -141,11 +148,11 @@ function Reply({ message, number: at, idle, last, doing, actions }) {
         "details",
         { class: "thought" },
         h("summary", {}, t("thoughts")),
-        h("div", { class: "said", dir: "auto" }, withoutTurns(message.thought)),
+        h("div", { class: "said", dir: "auto" }, escapeBidiControls(message.thought)),
       ),
     h(Answer, { text: message.text, live }),
     doing && h("p", { class: "doing", role: "status" }, doing),
-    !live && ending(message),
+    !live && renderFinishReason(message),
     h(Ring, { message, live }),
     !live &&
       h(
@@ -156,7 +163,8 @@ function Reply({ message, number: at, idle, last, doing, actions }) {
             "button",
             {
               type: "button",
-              onClick: (/** @type {any} */ event) => copied(message.text, event.currentTarget),
+              onClick: (/** @type {any} */ event) =>
+                copyToClipboard(message.text, event.currentTarget),
             },
             t("copy"),
           ),
@@ -167,28 +175,31 @@ function Reply({ message, number: at, idle, last, doing, actions }) {
           h("button", { type: "button", onClick: () => actions.more() }, t("goOn")),
         last &&
           idle &&
-          h("button", { type: "button", onClick: () => actions.again(at) }, t("again")),
-        speed(message),
+          h("button", { type: "button", onClick: () => actions.again(index) }, t("again")),
+        renderSpeed(message),
       ),
   );
 }
 
 /**
- * Draws a message only when it has changed: of a long chat, the last one.
+ * Re-renders a message only when it changes, which in a long chat is only the last one. `number` is
+ * its index, `idle` means that no request is running, and `doing` is the status text while the
+ * message is streaming, or null.
  * @param {{ message: Message, number: number, idle: boolean, last: boolean, doing: string | null,
  *     actions: Actions, language: string }} props
  */
-export function Said(props) {
-  const { message, number: at, idle, last, doing, language } = props;
+export function ChatMessage(props) {
+  const { message, number: index, idle, last, doing, language } = props;
   return useMemo(
     () =>
       h(
         "li",
         { class: message.role },
-        // Who speaks is seen by the place; this is heard, and leads from one message to the next.
+        // Sighted users tell the speaker from the layout. Screen readers announce this heading and
+        // use it to navigate between messages.
         h("h2", { class: "unseen" }, t(message.role === "user" ? "youSaid" : "modelSaid")),
-        message.role === "user" ? h(Question, props) : h(Reply, props),
+        message.role === "user" ? h(UserMessage, props) : h(AssistantMessage, props),
       ),
-    [message, at, idle, last, doing, language],
+    [message, index, idle, last, doing, language],
   );
 }

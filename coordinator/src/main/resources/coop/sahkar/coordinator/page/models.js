@@ -1,93 +1,99 @@
-// The models of the pool for whoever operates it: to publish one, and to withdraw it.
+// Model management for operators: publishing and withdrawing.
 
-import { Sure, useDeed, useTold } from "./deeds.js";
+import { ConfirmButton, useAction, useFetch } from "./deeds.js";
 import { h, useEffect, useState } from "./lib.js";
-import { act } from "./server.js";
-import { moment, percent, size, t } from "./texts.js";
+import { sendJson } from "./server.js";
+import { formatBytes, formatPercent, formatTime, t } from "./texts.js";
 
 /** @typedef {import("./pool.js").Model} Model */
 
-const HUB_MODEL = "hf.co/USER/REPO:Q4_K_M";
+const EXAMPLE_HUB_MODEL = "hf.co/USER/REPO:Q4_K_M";
 
-/** While a model is on its way, and otherwise. */
-const SOON_MILLIS = 1_000;
-const SELDOM_MILLIS = 20_000;
+/** The polling intervals while a model is being published, and otherwise. */
+const ACTIVE_POLL_MILLIS = 1_000;
+const IDLE_POLL_MILLIS = 20_000;
 
-/** So many are shown that are over. */
-const REMEMBERED = 3;
+const MAX_FINISHED_SHOWN = 3;
 
 /**
- * A model on its way into the pool, or the end of that.
+ * The progress or the result of publishing a model.
  * @typedef {object} Publication
  * @property {string} id
- * @property {string} model as it was named
+ * @property {string} model the name that the operator entered
  * @property {"waiting" | "reading" | "fetching" | "served" | "failed" | "stopped"} step
  * @property {number} done_bytes
  * @property {number} total_bytes
  * @property {string[]} notes
- * @property {string} full_id empty until the pool knows it
+ * @property {string} full_id empty until the model is registered in the pool
  * @property {string} problem
  */
 
-/** @param {Publication} one */
-function underWay(one) {
-  return ["waiting", "reading", "fetching"].includes(one.step);
+/** @param {Publication} publication */
+function isInProgress(publication) {
+  return ["waiting", "reading", "fetching"].includes(publication.step);
 }
 
-/** Blocks of a model that somebody serves. @param {Model | undefined} model */
-function servedBlocks(model) {
+/**
+ * The number of a model's layers that at least one worker serves.
+ * @param {Model | undefined} model
+ */
+function servedLayerCount(model) {
   return (model?.holders ?? [])
-    .filter((stretch) => stretch[2] > 0)
+    .filter((range) => range[2] > 0)
     .reduce((sum, [first, end]) => sum + end - first, 0);
 }
 
 /**
- * What is done for it, and which part of that is done.
- * @param {Publication} one
- * @param {Model | undefined} model as the pool knows it
- * @returns {[words: string, part: number | undefined]}
+ * The current step of a publication, and the fraction of it that is complete.
+ * @param {Publication} publication
+ * @param {Model | undefined} model the model's entry in pool state
+ * @returns {[statusText: string, fraction: number | undefined]}
  */
-function standing(one, model) {
-  const { step, done_bytes: done, total_bytes: total } = one;
+function progressOf(publication, model) {
+  const { step, done_bytes: done, total_bytes: total } = publication;
   if (step === "fetching") {
-    const served = servedBlocks(model);
-    const all = model?.block_count ?? 1;
-    return [t("publish_fetching", { served, all }), served / all];
+    const served = servedLayerCount(model);
+    const layerCount = model?.block_count ?? 1;
+    return [t("publish_fetching", { served, all: layerCount }), served / layerCount];
   }
   if (step === "reading" && total > 0) {
-    const words = t("publish_readingSome", { percent: percent(done, total), size: size(total) });
-    return [words, done / total];
+    const statusText = t("publish_readingSome", {
+      percent: formatPercent(done, total),
+      size: formatBytes(total),
+    });
+    return [statusText, done / total];
   }
   return [t(`publish_${step}`), undefined];
 }
 
 /** @param {{ one: Publication, model: Model | undefined, busy: boolean, stop: () => void }} props */
-function Row({ one, model, busy, stop }) {
-  const [words, part] = standing(one, model);
+function PublicationRow({ one: publication, model, busy, stop }) {
+  const [statusText, fraction] = progressOf(publication, model);
   return h(
     "li",
     {},
     h(
       "span",
       {},
-      h("bdi", {}, one.model),
-      h("small", {}, words),
-      underWay(one) && h("progress", { value: part, "aria-label": words }),
-      (underWay(one) ? one.notes : one.notes.slice(-1)).map((note) =>
+      h("bdi", {}, publication.model),
+      h("small", {}, statusText),
+      isInProgress(publication) && h("progress", { value: fraction, "aria-label": statusText }),
+      (isInProgress(publication) ? publication.notes : publication.notes.slice(-1)).map((note) =>
         h("small", { key: note, lang: "en" }, note),
       ),
-      one.step === "fetching" &&
+      publication.step === "fetching" &&
         model?.explanation &&
         h("small", { lang: "en" }, model.explanation),
-      one.problem && h("p", { class: "problem", role: "alert", lang: "en" }, one.problem),
+      publication.problem &&
+        h("p", { class: "problem", role: "alert", lang: "en" }, publication.problem),
     ),
-    (one.step === "waiting" || one.step === "reading") &&
+    (publication.step === "waiting" || publication.step === "reading") &&
       h(
         "button",
         {
           type: "button",
           disabled: busy,
-          "aria-label": t("publishStopNamed", { model: one.model }),
+          "aria-label": t("publishStopNamed", { model: publication.model }),
           onClick: stop,
         },
         t("stop"),
@@ -98,23 +104,25 @@ function Row({ one, model, busy, stop }) {
 /** @param {{ models: Model[] }} props */
 function Publishing({ models }) {
   const [busy, setBusy] = useState(false);
-  const told = useTold("v1/publications", busy ? SOON_MILLIS : SELDOM_MILLIS, busy);
-  const deed = useDeed();
+  const response = useFetch("v1/publications", busy ? ACTIVE_POLL_MILLIS : IDLE_POLL_MILLIS, busy);
+  const action = useAction();
   /** @type {Publication[]} */
-  const all = told.value?.data ?? [];
+  const publications = response.value?.data ?? [];
   /** @type {string[]} */
-  const files = told.value?.files ?? [];
-  useEffect(() => setBusy(all.some(underWay)), [told.value]);
+  const files = response.value?.files ?? [];
+  useEffect(() => setBusy(publications.some(isInProgress)), [response.value]);
   const publish = async (/** @type {any} */ event) => {
     event.preventDefault();
     const form = event.target;
-    const wish = { model: form.elements.model.value };
-    if (await deed.run(() => act("POST", "v1/publications", wish))) {
+    const request = { model: form.elements.model.value };
+    if (await action.run(() => sendJson("POST", "v1/publications", request))) {
       form.reset();
-      told.again();
+      response.again();
     }
   };
-  const over = all.filter((one) => !underWay(one)).slice(0, REMEMBERED);
+  const finished = publications
+    .filter((publication) => !isInProgress(publication))
+    .slice(0, MAX_FINISHED_SHOWN);
   return [
     h("h3", {}, t("publish")),
     h("p", {}, t("publishHow"), " ", t(files.length > 0 ? "publishFiles" : "publishNoFiles")),
@@ -129,7 +137,7 @@ function Publishing({ models }) {
           name: "model",
           list: "files",
           required: true,
-          placeholder: HUB_MODEL,
+          placeholder: EXAMPLE_HUB_MODEL,
           spellcheck: false,
           autocomplete: "off",
           autocapitalize: "off",
@@ -140,23 +148,23 @@ function Publishing({ models }) {
         { id: "files" },
         files.map((file) => h("option", { value: file, key: file })),
       ),
-      h("button", { class: "main", disabled: deed.busy }, t("publishGo")),
+      h("button", { class: "main", disabled: action.busy }, t("publishGo")),
     ),
-    deed.problem,
-    told.problem,
+    action.problem,
+    response.problem,
     h(
       "ul",
       { class: "rows publications" },
-      [...all.filter(underWay), ...over].map((one) =>
-        h(Row, {
-          key: one.id,
-          one,
-          model: models.find((model) => model.id === one.full_id),
-          busy: deed.busy,
+      [...publications.filter(isInProgress), ...finished].map((publication) =>
+        h(PublicationRow, {
+          key: publication.id,
+          one: publication,
+          model: models.find((model) => model.id === publication.full_id),
+          busy: action.busy,
           stop: () =>
-            deed.run(async () => {
-              await act("DELETE", `v1/publications/${one.id}`);
-              told.again();
+            action.run(async () => {
+              await sendJson("DELETE", `v1/publications/${publication.id}`);
+              response.again();
             }),
         }),
       ),
@@ -166,7 +174,7 @@ function Publishing({ models }) {
 
 /** @param {{ models: Model[] }} props */
 export function Models({ models }) {
-  const deed = useDeed();
+  const action = useAction();
   return h(
     "section",
     { "aria-labelledby": "models" },
@@ -185,28 +193,28 @@ export function Models({ models }) {
             {},
             h("bdi", {}, model.name),
             model.withdrawn_at > 0 &&
-              h("small", {}, t("withdrawn", { when: moment(model.withdrawn_at) })),
+              h("small", {}, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
           ),
           model.withdrawn_at > 0
             ? h(
                 "button",
                 {
                   type: "button",
-                  disabled: deed.busy,
-                  onClick: () => deed.run(() => act("DELETE", path)),
+                  disabled: action.busy,
+                  onClick: () => action.run(() => sendJson("DELETE", path)),
                 },
                 t("keepModel"),
               )
-            : h(Sure, {
+            : h(ConfirmButton, {
                 label: t("withdraw"),
                 name: t("withdrawNamed", { model: model.name }),
-                disabled: deed.busy,
-                go: () => deed.run(() => act("POST", path, {})),
+                disabled: action.busy,
+                go: () => action.run(() => sendJson("POST", path, {})),
               }),
         );
       }),
     ),
-    deed.problem,
+    action.problem,
     h(Publishing, { models }),
   );
 }

@@ -1,6 +1,6 @@
-// The page for whoever runs the pool. All of it needs an operator's key.
+// The operator page. Everything on it requires an operator's API key.
 
-import { Sure, useDeed, useTold } from "./deeds.js";
+import { ConfirmButton, useAction, useFetch } from "./deeds.js";
 import { Findings } from "./findings.js";
 import { Command } from "./join.js";
 import { Keys } from "./keys.js";
@@ -8,13 +8,13 @@ import { h, useState } from "./lib.js";
 import { Machines } from "./machines.js";
 import { Models } from "./models.js";
 import { RulesForm } from "./rules.js";
-import { act, call } from "./server.js";
+import { apiFetch, sendJson } from "./server.js";
 import { t } from "./texts.js";
-import { Who } from "./together.js";
+import { AccountStatus } from "./together.js";
 
-function Rules() {
-  const policy = useTold("v1/policy/settings");
-  const deed = useDeed();
+function PolicyEditor() {
+  const policy = useFetch("v1/policy/settings");
+  const action = useAction();
   const settings = policy.value?.settings;
   return h(
     "section",
@@ -26,59 +26,61 @@ function Rules() {
       h(RulesForm, {
         settings,
         button: "applyRules",
-        busy: deed.busy,
+        busy: action.busy,
         reasons: false,
         save: (changed) =>
-          deed.run(async () => {
+          action.run(async () => {
             const expected = Object.fromEntries(
               Object.keys(changed).map((name) => [name, settings[name]]),
             );
-            await act("POST", "v1/policy/settings", { settings: changed, expected });
+            await sendJson("POST", "v1/policy/settings", { settings: changed, expected });
             policy.again();
           }),
       }),
-    deed.problem,
+    action.problem,
   );
 }
 
 /** @param {{ pool: import("./pool.js").Pool }} props */
 function Workers({ pool }) {
-  const deed = useDeed();
-  const [done, setDone] = useState(0);
-  const button = (/** @type {import("./machines.js").Machine} */ machine) => {
-    const who = machine.machine;
-    const path = `v1/workers/${encodeURIComponent(who)}`;
-    const go = (/** @type {() => Promise<unknown>} */ what) => () =>
-      deed.run(async () => {
-        await what();
-        setDone((count) => count + 1);
+  const action = useAction();
+  const [completedActions, setCompletedActions] = useState(0);
+  const renderAction = (/** @type {import("./machines.js").Machine} */ machine) => {
+    const machineName = machine.machine;
+    const path = `v1/workers/${encodeURIComponent(machineName)}`;
+    const handlerFor = (/** @type {() => Promise<unknown>} */ request) => () =>
+      action.run(async () => {
+        await request();
+        setCompletedActions((count) => count + 1);
       });
     if (machine.doing === "excluded") {
-      const readmit = go(() => act("DELETE", `${path}/exclusion`));
-      return h("button", { type: "button", disabled: deed.busy, onClick: readmit }, t("readmit"));
+      const readmit = handlerFor(() => sendJson("DELETE", `${path}/exclusion`));
+      return h("button", { type: "button", disabled: action.busy, onClick: readmit }, t("readmit"));
     }
     return machine.doing === "away"
-      ? h(Sure, {
+      ? h(ConfirmButton, {
           label: t("forget"),
-          name: t("forgetNamed", { who }),
-          disabled: deed.busy,
-          go: go(() => act("DELETE", path)),
+          name: t("forgetNamed", { who: machineName }),
+          disabled: action.busy,
+          go: handlerFor(() => sendJson("DELETE", path)),
         })
-      : h(Sure, {
+      : h(ConfirmButton, {
           label: t("exclude"),
-          name: t("excludeNamed", { who }),
-          disabled: deed.busy,
-          go: go(() => act("POST", `${path}/exclusion`, { reason: "kept out by an operator" })),
+          name: t("excludeNamed", { who: machineName }),
+          disabled: action.busy,
+          go: handlerFor(() =>
+            sendJson("POST", `${path}/exclusion`, { reason: "kept out by an operator" }),
+          ),
         });
   };
-  return [h(Machines, { pool, done, act: button }), deed.problem];
+  return [h(Machines, { pool, done: completedActions, act: renderAction }), action.problem];
 }
 
 function Backup() {
-  const deed = useDeed();
-  const take = () =>
-    deed.run(async () => {
-      const file = await (await call("v1/backup")).blob();
+  const action = useAction();
+  const download = () =>
+    action.run(async () => {
+      const file = await (await apiFetch("v1/backup")).blob();
       const link = document.createElement("a");
       link.href = URL.createObjectURL(file);
       link.download = `sahkar-${new Date().toISOString().slice(0, 10)}.backup`;
@@ -90,29 +92,29 @@ function Backup() {
     { "aria-labelledby": "backup" },
     h("h2", { id: "backup" }, t("backup")),
     h("p", {}, t("backupWhy")),
-    h("button", { type: "button", disabled: deed.busy, onClick: take }, t("backupTake")),
-    deed.problem,
+    h("button", { type: "button", disabled: action.busy, onClick: download }, t("backupTake")),
+    action.problem,
     h("p", { class: "quiet" }, t("backupDaily")),
   );
 }
 
 /** @param {{ account: import("./together.js").Account | null, pool: import("./pool.js").Pool | null }} props */
 export function OperatePage({ account, pool }) {
-  const operator = account?.role === "operator";
+  const isOperator = account?.role === "operator";
   return h(
     "main",
     { id: "content", class: "page" },
     h("h1", {}, t("operateTitle")),
-    !operator && [
+    !isOperator && [
       h("p", {}, t("operateKey")),
       h(Command, { command: "./sahkar keys create --account NAME --role operator" }),
     ],
-    h(Who, { account, wanted: "keyToOperate" }),
-    operator &&
+    h(AccountStatus, { account, wanted: "keyToOperate" }),
+    isOperator &&
       pool && [
         h(Findings, { pool }),
         h(Keys, {}),
-        h(Rules, {}),
+        h(PolicyEditor, {}),
         h(Models, { models: pool.models }),
         h(Workers, { pool }),
         h(Backup, {}),

@@ -1,13 +1,20 @@
-// The page that shows the pool as it is now.
+// The page that shows the current state of the pool.
 
 import { Chart } from "./chart.js";
 import { h, useState } from "./lib.js";
 import { Machines } from "./machines.js";
-import { blocks, isolated, machines, moment, size, t } from "./texts.js";
+import {
+  bidiIsolate,
+  formatBytes,
+  formatLayers,
+  formatMachineCount,
+  formatTime,
+  t,
+} from "./texts.js";
 
 /**
- * A stretch of blocks that as many machines hold: first, end, machines.
- * @typedef {[first: number, end: number, holders: number]} Stretch
+ * A range of layers, [first, end), that are all held by the same number of machines.
+ * @typedef {[first: number, end: number, replicas: number]} LayerRange
  */
 
 /**
@@ -18,7 +25,7 @@ import { blocks, isolated, machines, moment, size, t } from "./texts.js";
  * @property {number} file_bytes
  * @property {number} context_length
  * @property {number} block_count
- * @property {Stretch[]} holders
+ * @property {LayerRange[]} holders
  * @property {string} explanation
  * @property {number} withdrawn_at
  */
@@ -26,60 +33,69 @@ import { blocks, isolated, machines, moment, size, t } from "./texts.js";
 /**
  * @typedef {object} Pool
  * @property {number} coordinators
- * @property {boolean} led
+ * @property {boolean} led whether the coordinators have a leader
  * @property {boolean} certificates
  * @property {number} running
  * @property {number} waiting
  * @property {{ known: number, present: number, failing: number, unreachable: number,
  *     excluded: number, lent_bytes: number }} machines
  * @property {Model[]} models
- * @property {{ at: number, what: import("./texts.js").Word, machines: string[], count: number }[]} events
+ * @property {{ at: number, what: import("./texts.js").TextKey, machines: string[], count: number }[]} events
  * @property {[number, number, number][]} hour
  * @property {[number, number, number][]} day
  */
 
-/** So many stretches are named in a sentence. */
-const MOST_NAMED = 3;
+const MAX_RANGES_LISTED = 3;
 
-/** The blocks that as many machines hold, in words; empty if there are none. @param {Model} model @param {number} holders */
-function held(model, holders) {
-  const all = model.holders.filter((stretch) => stretch[2] === holders);
-  const named = all
-    .slice(0, MOST_NAMED)
-    .map(([first, end]) => blocks(first, end))
+/**
+ * Lists the layer ranges that have exactly this many replicas; empty if there are none.
+ * @param {Model} model
+ * @param {number} replicas
+ */
+function describeRanges(model, replicas) {
+  const ranges = model.holders.filter((range) => range[2] === replicas);
+  const listed = ranges
+    .slice(0, MAX_RANGES_LISTED)
+    .map(([first, end]) => formatLayers(first, end))
     .join(", ");
-  return all.length > MOST_NAMED ? t("andOthers", { blocks: named }) : named;
+  return ranges.length > MAX_RANGES_LISTED ? t("andOthers", { blocks: listed }) : listed;
 }
 
-/** What is thin or missing, or that nothing is. @param {Model} model */
-export function sentences(model) {
-  const missing = held(model, 0);
-  const thin = held(model, 1);
-  const least = Math.min(...model.holders.map((stretch) => stretch[2]));
+/**
+ * Reports which layers are missing or have only one replica, or that all are replicated.
+ * @param {Model} model
+ */
+export function replicationMessages(model) {
+  const missing = describeRanges(model, 0);
+  const unreplicated = describeRanges(model, 1);
+  const minReplicas = Math.min(...model.holders.map((range) => range[2]));
   return [
     missing && t("missing", { blocks: missing }),
-    thin && t("thin", { blocks: thin }),
-    least > 1 && t("safe", { count: least }),
-  ].filter((sentence) => sentence !== "" && sentence !== false);
+    unreplicated && t("thin", { blocks: unreplicated }),
+    minReplicas > 1 && t("safe", { count: minReplicas }),
+  ].filter((message) => message !== "" && message !== false);
 }
 
 /** @param {{ model: Model }} props */
-function Strip({ model }) {
+function ReplicationBar({ model }) {
   return h(
     "ol",
     { class: "strip" },
-    model.holders.map(([first, end, holders]) => {
-      const words = t("stretch", { blocks: blocks(first, end), count: machines(holders) });
+    model.holders.map(([first, end, replicas]) => {
+      const label = t("stretch", {
+        blocks: formatLayers(first, end),
+        count: formatMachineCount(replicas),
+      });
       return h(
         "li",
         {
           key: first,
-          class: `held${Math.min(holders, 3)}`,
+          class: `held${Math.min(replicas, 3)}`,
           style: { flexGrow: end - first, "--blocks": end - first },
-          title: words,
+          title: label,
         },
-        h("span", { class: "unseen" }, words),
-        h("span", { "aria-hidden": "true" }, holders),
+        h("span", { class: "unseen" }, label),
+        h("span", { "aria-hidden": "true" }, replicas),
       );
     }),
   );
@@ -102,20 +118,20 @@ function ModelCard({ model }) {
       { class: "quiet" },
       t("modelFacts", {
         blocks: model.block_count,
-        size: size(model.file_bytes),
+        size: formatBytes(model.file_bytes),
         context: model.context_length,
       }),
     ),
-    h(Strip, { model }),
-    sentences(model).map((sentence) => h("p", { key: sentence }, sentence)),
+    h(ReplicationBar, { model }),
+    replicationMessages(model).map((message) => h("p", { key: message }, message)),
     model.explanation && h("p", { class: "quiet", lang: "en" }, model.explanation),
     model.withdrawn_at > 0 &&
-      h("p", { class: "problem" }, t("withdrawn", { when: moment(model.withdrawn_at) })),
+      h("p", { class: "problem" }, t("withdrawn", { when: formatTime(model.withdrawn_at) })),
   );
 }
 
 /** @param {Pool} pool */
-function coordinators(pool) {
+function describeCoordinators(pool) {
   if (!pool.led) {
     return t("leaderless");
   }
@@ -138,15 +154,15 @@ function Events({ pool }) {
       : h(
           "ol",
           { class: "events", tabIndex: 0, "aria-labelledby": "events" },
-          pool.events.map((event, at) => {
-            const who = event.machines.length
-              ? event.machines.map(isolated).join(", ")
-              : machines(event.count);
+          pool.events.map((event, index) => {
+            const machineNames = event.machines.length
+              ? event.machines.map(bidiIsolate).join(", ")
+              : formatMachineCount(event.count);
             return h(
               "li",
-              { key: pool.events.length - at },
-              h("time", {}, moment(event.at)),
-              h("span", {}, t(event.what, { who })),
+              { key: pool.events.length - index },
+              h("time", {}, formatTime(event.at)),
+              h("span", {}, t(event.what, { who: machineNames })),
             );
           }),
         ),
@@ -155,11 +171,11 @@ function Events({ pool }) {
 
 /** @param {{ pool: Pool | null }} props */
 export function PoolPage({ pool }) {
-  const [span, setSpan] = useState(/** @type {"hour" | "day"} */ ("hour"));
+  const [period, setPeriod] = useState(/** @type {"hour" | "day"} */ ("hour"));
   if (pool === null) {
     return h("main", { id: "content", class: "page" });
   }
-  const { present, lent_bytes: lent } = pool.machines;
+  const { present, lent_bytes: lentBytes } = pool.machines;
   return h(
     "main",
     { id: "content", class: "page" },
@@ -169,11 +185,11 @@ export function PoolPage({ pool }) {
       { class: "lead" },
       present === 0
         ? t("poolNobody")
-        : t("poolNow", { present: machines(present), memory: size(lent) }),
+        : t("poolNow", { present: formatMachineCount(present), memory: formatBytes(lentBytes) }),
       " ",
       t("traffic", { running: pool.running, waiting: pool.waiting }),
     ),
-    h("p", { class: "quiet" }, coordinators(pool)),
+    h("p", { class: "quiet" }, describeCoordinators(pool)),
     h("h2", {}, t("models")),
     pool.models.length === 0 && h("p", {}, t("noModels"), " ", t("noModelsYet")),
     h(
@@ -192,20 +208,20 @@ export function PoolPage({ pool }) {
         h(
           "div",
           { class: "choice" },
-          /** @type {const} */ (["hour", "day"]).map((one) =>
+          /** @type {const} */ (["hour", "day"]).map((option) =>
             h(
               "button",
               {
                 type: "button",
-                key: one,
-                "aria-pressed": span === one,
-                onClick: () => setSpan(one),
+                key: option,
+                "aria-pressed": period === option,
+                onClick: () => setPeriod(option),
               },
-              t(one),
+              t(option),
             ),
           ),
         ),
-        h(Chart, { sums: pool[span] }),
+        h(Chart, { sums: pool[period] }),
       ),
       h(Events, { pool }),
     ),

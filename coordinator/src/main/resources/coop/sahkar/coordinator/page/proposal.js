@@ -1,13 +1,13 @@
-// A change of the rules that members vote on, or have decided about.
+// A proposed policy change, either open for voting or decided.
 
-import { useDeed } from "./deeds.js";
+import { useAction } from "./deeds.js";
 import { h } from "./lib.js";
 import { ruleName, ruleValue } from "./rules.js";
-import { act } from "./server.js";
-import { isolated, moment, number, t } from "./texts.js";
+import { sendJson } from "./server.js";
+import { bidiIsolate, formatNumber, formatTime, t } from "./texts.js";
 
 /**
- * @typedef {object} Proposed
+ * @typedef {object} ProposalData
  * @property {string} id
  * @property {string} author
  * @property {string} why
@@ -24,7 +24,7 @@ import { isolated, moment, number, t } from "./texts.js";
  * @property {boolean | null} own_vote
  */
 
-/** @param {{ proposal: Proposed }} props */
+/** @param {{ proposal: ProposalData }} props */
 function Changes({ proposal }) {
   const open = proposal.outcome === "open";
   const title = open ? "ifPasses" : proposal.outcome === "adopted" ? "changed" : "wouldChange";
@@ -48,8 +48,11 @@ function Changes({ proposal }) {
   ];
 }
 
-/** How the votes stand, as a bar of all members. @param {{ proposal: Proposed }} props */
-function Ballot({ proposal }) {
+/**
+ * The tally, as a bar whose full width represents all members.
+ * @param {{ proposal: ProposalData }} props
+ */
+function TallyBar({ proposal }) {
   const { yes, no, members } = proposal;
   return h(
     "div",
@@ -60,24 +63,24 @@ function Ballot({ proposal }) {
   );
 }
 
-/** @param {{ proposal: Proposed, again: () => void }} props */
-function Voting({ proposal, again }) {
-  const deed = useDeed();
-  /** @param {boolean} favour */
-  const button = (favour) =>
+/** `again` reloads the proposals. @param {{ proposal: ProposalData, again: () => void }} props */
+function VoteButtons({ proposal, again }) {
+  const action = useAction();
+  /** @param {boolean} inFavour */
+  const button = (inFavour) =>
     h(
       "button",
       {
         type: "button",
-        disabled: deed.busy,
-        "aria-pressed": proposal.own_vote === favour,
+        disabled: action.busy,
+        "aria-pressed": proposal.own_vote === inFavour,
         onClick: () =>
-          deed.run(async () => {
-            await act("POST", `v1/proposals/${proposal.id}/vote`, { in_favour: favour });
+          action.run(async () => {
+            await sendJson("POST", `v1/proposals/${proposal.id}/vote`, { in_favour: inFavour });
             again();
           }),
       },
-      t(favour ? "yes" : "no"),
+      t(inFavour ? "yes" : "no"),
     );
   return [
     h(
@@ -87,12 +90,12 @@ function Voting({ proposal, again }) {
       button(false),
       proposal.own_vote !== null && h("small", {}, t("yourVote")),
     ),
-    deed.problem,
+    action.problem,
   ];
 }
 
 /**
- * @param {{ proposal: Proposed, account: import("./together.js").Account | null,
+ * @param {{ proposal: ProposalData, account: import("./together.js").Account | null,
  *     again: () => void }} props
  */
 export function Proposal({ proposal, account, again }) {
@@ -111,20 +114,20 @@ export function Proposal({ proposal, account, again }) {
     h(
       "p",
       { class: "quiet" },
-      t("proposedBy", { who: isolated(proposal.author), when: moment(proposal.opened_at) }),
+      t("proposedBy", { who: bidiIsolate(proposal.author), when: formatTime(proposal.opened_at) }),
     ),
     h(Changes, { proposal }),
-    h(Ballot, { proposal }),
+    h(TallyBar, { proposal }),
     h("p", {}, t("counted", { yes, no, members })),
     open &&
       h(
         "p",
         { class: "quiet" },
-        t("needed", { needed: proposal.votes_needed, when: moment(proposal.closes_at) }),
+        t("needed", { needed: proposal.votes_needed, when: formatTime(proposal.closes_at) }),
       ),
-    open && proposal.may_vote && h(Voting, { proposal, again }),
+    open && proposal.may_vote && h(VoteButtons, { proposal, again }),
     open && account?.votes && !proposal.may_vote && h("p", { class: "quiet" }, t("cameLater")),
     proposal.log_index !== null &&
-      h("p", { class: "quiet" }, t("inLog", { index: number(proposal.log_index) })),
+      h("p", { class: "quiet" }, t("inLog", { index: formatNumber(proposal.log_index) })),
   );
 }

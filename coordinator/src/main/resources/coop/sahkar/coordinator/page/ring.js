@@ -1,22 +1,25 @@
-// The machines behind an answer, as the ring that a token goes round.
+// Shows the machines that generate a response, as the ring that each token travels around.
 
 import { h } from "./lib.js";
-import { blocks, isolated, machines, t } from "./texts.js";
+import { bidiIsolate, formatLayers, formatMachineCount, t } from "./texts.js";
 
 /** @typedef {import("./chats.js").Message} Message */
 
 const SIZE = 56;
 const RADIUS = 21;
-const MOST_NAMED = 8;
+const MAX_STAGES_LISTED = 8;
 
-/** @param {number} number @param {number} count */
-function place(number, count) {
-  const angle = (2 * Math.PI * number) / count - Math.PI / 2;
+/** @param {number} index @param {number} count */
+function positionOnRing(index, count) {
+  const angle = (2 * Math.PI * index) / count - Math.PI / 2;
   return { cx: SIZE / 2 + RADIUS * Math.cos(angle), cy: SIZE / 2 + RADIUS * Math.sin(angle) };
 }
 
-/** A machine's label, which whoever named it cannot use to turn round what follows. @param {string} name */
-export function named(name) {
+/**
+ * Isolates a machine's name, so that it cannot change the direction of the text after it.
+ * @param {string} name
+ */
+export function renderMachineName(name) {
   return h("bdi", { class: "machine" }, name);
 }
 
@@ -26,8 +29,10 @@ export function Ring({ message, live }) {
   if (route.length === 0) {
     return null;
   }
-  const heirs = new Set((message.lost ?? []).map((one) => `${one.heir} ${one.first}`));
-  const count = machines(new Set(route.map((stage) => stage.machine)).size);
+  const replacements = new Set(
+    (message.lost ?? []).map((failover) => `${failover.heir} ${failover.first}`),
+  );
+  const count = formatMachineCount(new Set(route.map((stage) => stage.machine)).size);
   return h(
     "div",
     { class: live ? "ring live" : "ring" },
@@ -35,15 +40,15 @@ export function Ring({ message, live }) {
       "svg",
       { viewBox: `0 0 ${SIZE} ${SIZE}`, "aria-hidden": "true" },
       h("circle", { class: "way", cx: SIZE / 2, cy: SIZE / 2, r: RADIUS }),
-      route.map((stage, number) =>
+      route.map((stage, index) =>
         h("circle", {
           key: stage.machine + stage.blocks[0],
-          class: heirs.has(`${stage.machine} ${stage.blocks[0]}`) ? "stop heir" : "stop",
+          class: replacements.has(`${stage.machine} ${stage.blocks[0]}`) ? "stop heir" : "stop",
           r: route.length > 12 ? 2.5 : 5,
-          ...place(number, route.length),
+          ...positionOnRing(index, route.length),
         }),
       ),
-      live && h("g", { class: "token" }, h("circle", { r: 3, ...place(0, 1) })),
+      live && h("g", { class: "token" }, h("circle", { r: 3, ...positionOnRing(0, 1) })),
     ),
     h(
       "div",
@@ -52,25 +57,25 @@ export function Ring({ message, live }) {
       h(
         "ul",
         { class: "stages" },
-        route.slice(0, MOST_NAMED).map((stage) =>
+        route.slice(0, MAX_STAGES_LISTED).map((stage) =>
           h(
             "li",
             {
               key: stage.machine + stage.blocks[0],
-              class: heirs.has(`${stage.machine} ${stage.blocks[0]}`) ? "heir" : undefined,
+              class: replacements.has(`${stage.machine} ${stage.blocks[0]}`) ? "heir" : undefined,
             },
-            named(stage.machine),
+            renderMachineName(stage.machine),
             " ",
-            h("small", {}, blocks(stage.blocks[0], stage.blocks[1])),
+            h("small", {}, formatLayers(stage.blocks[0], stage.blocks[1])),
           ),
         ),
-        route.length > MOST_NAMED && h("li", {}, "…"),
+        route.length > MAX_STAGES_LISTED && h("li", {}, "…"),
       ),
-      (message.lost ?? []).map((one) =>
+      (message.lost ?? []).map((failover) =>
         h(
           "p",
-          { class: "mended", role: live ? "status" : undefined, key: one.machine },
-          t("lost", { machine: isolated(one.machine), heir: isolated(one.heir) }),
+          { class: "mended", role: live ? "status" : undefined, key: failover.machine },
+          t("lost", { machine: bidiIsolate(failover.machine), heir: bidiIsolate(failover.heir) }),
         ),
       ),
     ),

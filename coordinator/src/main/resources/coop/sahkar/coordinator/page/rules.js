@@ -1,31 +1,35 @@
-// The pool's rules, the settings of its policy, in words; and a form to change them.
+// Display names and values for the pool's policy settings, and a form for editing them.
 
 import { h, useState } from "./lib.js";
-import { duration, isolated, number, size, t } from "./texts.js";
-import { WORDS } from "./words.js";
+import { bidiIsolate, formatBytes, formatDuration, formatNumber, t } from "./texts.js";
+import { TEXTS } from "./words.js";
 
-/** @typedef {import("./texts.js").Word} Word */
+/** @typedef {import("./texts.js").TextKey} TextKey */
 /** @typedef {Record<string, string>} Settings */
 
-/** @param {string} word @param {string} otherwise */
-function maybe(word, otherwise) {
-  return word in WORDS ? t(/** @type {Word} */ (word)) : otherwise;
+/** @param {string} textKey @param {string} fallback */
+function translateOr(textKey, fallback) {
+  return textKey in TEXTS ? t(/** @type {TextKey} */ (textKey)) : fallback;
 }
 
 /** @param {string} tier */
 export function tierName(tier) {
-  return maybe(`tier_${tier}`, isolated(tier));
+  return translateOr(`tier_${tier}`, bidiIsolate(tier));
 }
 
-/** What a setting is called; by its own name where a newer coordinator has one more. @param {string} name */
+/**
+ * The display name of a setting. Falls back to the raw name for a setting that only a newer
+ * coordinator knows.
+ * @param {string} name
+ */
 export function ruleName(name) {
   const [group, tier, limit] = name.split(".");
   return group === "tiers" && limit
-    ? t("rule_tier", { tier: tierName(tier), limit: maybe(`rule_tiers_${limit}`, limit) })
-    : maybe(`rule_${name.replace(".", "_")}`, name);
+    ? t("rule_tier", { tier: tierName(tier), limit: translateOr(`rule_tiers_${limit}`, limit) })
+    : translateOr(`rule_${name.replace(".", "_")}`, name);
 }
 
-/** The value of a setting as people say it. @param {string} name @param {string} value */
+/** Formats a setting's value for display. @param {string} name @param {string} value */
 export function ruleValue(name, value) {
   const amount = Number(value);
   if (value === "on" || value === "off") {
@@ -35,37 +39,42 @@ export function ruleValue(name, value) {
     return t("noLimit");
   }
   if (value.trim() === "" || Number.isNaN(amount)) {
-    return isolated(value);
+    return bidiIsolate(value);
   }
   const unit = name.slice(name.lastIndexOf("_") + 1);
   const millis = { millis: 1, seconds: 1_000, minutes: 60_000 }[unit];
   if (name.endsWith("_bytes_per_second")) {
-    return `${size(amount)}/s`;
+    return `${formatBytes(amount)}/s`;
   }
   if (millis && !name.includes("_per_")) {
-    return duration(amount * millis);
+    return formatDuration(amount * millis);
   }
-  return unit === "percent" ? number(amount / 100, { style: "percent" }) : number(amount);
+  return unit === "percent"
+    ? formatNumber(amount / 100, { style: "percent" })
+    : formatNumber(amount);
 }
 
 /** @param {number} count */
-function changes(count) {
+function formatChangeCount(count) {
   return count === 1 ? t("oneChange") : t("changes", { count });
 }
 
-/** @param {{ name: string, now: string, value: string, put: (value: string) => void }} props */
+/**
+ * One setting. `now` is its current value, `value` the edited one; `put` reports an edit.
+ * @param {{ name: string, now: string, value: string, put: (value: string) => void }} props
+ */
 function Field({ name, now, value, put }) {
-  const choice = now === "on" || now === "off";
+  const isToggle = now === "on" || now === "off";
   return h(
     "li",
     { class: value === now ? undefined : "changed" },
-    h("label", { for: name }, ruleName(name), !choice && h("small", {}, ruleValue(name, value))),
-    choice
+    h("label", { for: name }, ruleName(name), !isToggle && h("small", {}, ruleValue(name, value))),
+    isToggle
       ? h(
           "select",
           { id: name, value, onChange: (/** @type {any} */ event) => put(event.target.value) },
-          ["on", "off"].map((one) =>
-            h("option", { value: one, key: one }, t(/** @type {Word} */ (one))),
+          ["on", "off"].map((option) =>
+            h("option", { value: option, key: option }, t(/** @type {TextKey} */ (option))),
           ),
         )
       : h("input", {
@@ -79,15 +88,16 @@ function Field({ name, now, value, put }) {
 }
 
 /**
- * Every setting, to be changed in place. What is typed stays until it has been taken.
- * @param {{ settings: Settings, button: Word, busy: boolean, reasons: boolean,
+ * Edits all settings in place. Edits are kept until they have been saved. `reasons` makes the form
+ * ask for a reason.
+ * @param {{ settings: Settings, button: TextKey, busy: boolean, reasons: boolean,
  *     save: (changed: Settings, why: string) => Promise<boolean> }} props
  */
 export function RulesForm({ settings, button, busy, reasons, save }) {
-  const [typed, setTyped] = useState(/** @type {Settings} */ ({}));
-  const [why, setWhy] = useState("");
+  const [edits, setEdits] = useState(/** @type {Settings} */ ({}));
+  const [reason, setReason] = useState("");
   const changed = Object.fromEntries(
-    Object.entries(typed).filter(([name, value]) => value !== settings[name]),
+    Object.entries(edits).filter(([name, value]) => value !== settings[name]),
   );
   const count = Object.keys(changed).length;
   /** @type {Map<string, [string, string][]>} */
@@ -102,9 +112,9 @@ export function RulesForm({ settings, button, busy, reasons, save }) {
       class: "rules",
       onSubmit: async (/** @type {Event} */ event) => {
         event.preventDefault();
-        if (await save(changed, why.trim())) {
-          setTyped({});
-          setWhy("");
+        if (await save(changed, reason.trim())) {
+          setEdits({});
+          setReason("");
         }
       },
     },
@@ -112,7 +122,7 @@ export function RulesForm({ settings, button, busy, reasons, save }) {
       h(
         "details",
         { key: group },
-        h("summary", {}, maybe(`group_${group}`, group)),
+        h("summary", {}, translateOr(`group_${group}`, group)),
         h(
           "ul",
           {},
@@ -121,8 +131,8 @@ export function RulesForm({ settings, button, busy, reasons, save }) {
               key: name,
               name,
               now,
-              value: typed[name] ?? now,
-              put: (value) => setTyped({ ...typed, [name]: value }),
+              value: edits[name] ?? now,
+              put: (value) => setEdits({ ...edits, [name]: value }),
             }),
           ),
         ),
@@ -136,12 +146,16 @@ export function RulesForm({ settings, button, busy, reasons, save }) {
           h("input", {
             "aria-label": t("why"),
             placeholder: t("why"),
-            value: why,
+            value: reason,
             maxLength: 500,
             required: true,
-            onInput: (/** @type {any} */ event) => setWhy(event.target.value),
+            onInput: (/** @type {any} */ event) => setReason(event.target.value),
           }),
-        h("button", { class: "main", disabled: busy }, t(button, { count: changes(count) })),
+        h(
+          "button",
+          { class: "main", disabled: busy },
+          t(button, { count: formatChangeCount(count) }),
+        ),
       ),
   );
 }

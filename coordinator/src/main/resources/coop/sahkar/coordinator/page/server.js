@@ -1,34 +1,34 @@
-// How the pages speak with the coordinator that they come from.
+// The HTTP client for the coordinator that served the page.
 
-const KEY = "sahkar.key";
+const API_KEY_STORAGE_KEY = "sahkar.key";
 
-/** A coordinator that has nothing to say gives a sign of life far more often. */
-const SILENT_MILLIS = 60_000;
+/** An idle coordinator sends keep-alives far more often than this. */
+const READ_TIMEOUT_MILLIS = 60_000;
 
-/** Where a browser keeps nothing, it holds until the page is closed. */
-let shownKey = "";
+/** The fallback when localStorage is unavailable. Lasts until the page is closed. */
+let inMemoryKey = "";
 
-/** The API key that this browser shows; empty for none. */
-export function key() {
+/** The API key that this browser sends; empty if there is none. */
+export function getApiKey() {
   try {
-    return localStorage.getItem(KEY) ?? "";
+    return localStorage.getItem(API_KEY_STORAGE_KEY) ?? "";
   } catch {
-    return shownKey;
+    return inMemoryKey;
   }
 }
 
 /** @param {string} text */
-export function setKey(text) {
-  shownKey = text.trim();
+export function setApiKey(text) {
+  inMemoryKey = text.trim();
   try {
-    localStorage.setItem(KEY, shownKey);
+    localStorage.setItem(API_KEY_STORAGE_KEY, inMemoryKey);
   } catch {
-    // A browser that keeps nothing asks again next time.
+    // Without storage, the user is asked for the key again on the next visit.
   }
 }
 
-/** What a coordinator refused, in its words. */
-export class Refusal extends Error {
+/** An error response from the coordinator, with its message. */
+export class ApiError extends Error {
   /**
    * @param {number} status
    * @param {{ message: string, code?: string | null }} error
@@ -36,24 +36,24 @@ export class Refusal extends Error {
   constructor(status, { message, code = null }) {
     super(message);
     this.status = status;
-    /** What stays the same in every language, and every sentence. */
+    /** The error code, which does not depend on language or wording. */
     this.code = code;
   }
 }
 
 /**
- * @param {string} path without a slash at the beginning
+ * @param {string} path without a leading slash
  * @param {RequestInit} [options]
  */
-export async function call(path, options = {}) {
+export async function apiFetch(path, options = {}) {
   const headers = new Headers(options.headers);
-  if (key() && !headers.has("authorization")) {
-    headers.set("authorization", `Bearer ${key()}`);
+  if (getApiKey() && !headers.has("authorization")) {
+    headers.set("authorization", `Bearer ${getApiKey()}`);
   }
   const response = await fetch(path, { ...options, headers });
   if (!response.ok) {
     const body = await response.json().catch(() => null);
-    throw new Refusal(response.status, body?.error ?? { message: `HTTP ${response.status}` });
+    throw new ApiError(response.status, body?.error ?? { message: `HTTP ${response.status}` });
   }
   return response;
 }
@@ -62,74 +62,81 @@ export async function call(path, options = {}) {
  * @param {string} path
  * @returns {Promise<any>}
  */
-export async function get(path) {
-  return (await call(path)).json();
+export async function getJson(path) {
+  return (await apiFetch(path)).json();
 }
 
-/** Whether a key is good, as far as can be told now. @param {string} text */
-export async function isKnown(text) {
+/**
+ * Whether an API key is valid. Returns true if that cannot be checked right now.
+ * @param {string} text
+ */
+export async function isValidKey(text) {
   if (!/^[!-~]+$/.test(text)) {
-    return false; // no header could hold it
+    return false; // not a legal header value
   }
   try {
     const headers = { authorization: `Bearer ${text}` };
-    return (await (await call("v1/account", { headers })).json()).role !== null;
-  } catch (problem) {
-    return !(problem instanceof Refusal && problem.status === 401);
+    return (await (await apiFetch("v1/account", { headers })).json()).role !== null;
+  } catch (error) {
+    return !(error instanceof ApiError && error.status === 401);
   }
 }
 
 /**
- * Has something done.
  * @param {"POST" | "DELETE"} method
  * @param {string} path
  * @param {object} [body]
  * @returns {Promise<any>}
  */
-export async function act(method, path, body) {
+export async function sendJson(method, path, body) {
   const headers = { "content-type": "application/json" };
-  return (await call(path, { method, headers, body: body && JSON.stringify(body) })).json();
+  return (await apiFetch(path, { method, headers, body: body && JSON.stringify(body) })).json();
 }
 
 /**
- * What comes next. Networks may go without a word, and a coordinator always has one.
+ * Reads the next chunk. A connection can drop silently, and a live coordinator always sends
+ * something within the timeout.
  * @param {ReadableStreamDefaultReader<Uint8Array>} reader
  */
-async function next(reader) {
-  let silent = false;
+async function readWithTimeout(reader) {
+  let timedOut = false;
   const timer = setTimeout(() => {
-    silent = true;
+    timedOut = true;
     reader.cancel();
-  }, SILENT_MILLIS);
-  const part = await reader.read().finally(() => clearTimeout(timer));
-  if (silent) {
+  }, READ_TIMEOUT_MILLIS);
+  const chunk = await reader.read().finally(() => clearTimeout(timer));
+  if (timedOut) {
     throw new Error("the coordinator fell silent");
   }
-  return part;
+  return chunk;
 }
 
 /**
- * Reads server-sent events until they end. A line may be as long as it likes.
+ * Reads server-sent events until the stream ends. Lines may be of any length.
  * @param {string} path
  * @param {RequestInit} options
- * @param {(data: string) => void} hear
+ * @param {(data: string) => void} onData
  */
-export async function events(path, options, hear) {
-  const response = await call(path, options);
+export async function streamEvents(path, options, onData) {
+  const response = await apiFetch(path, options);
   const reader = /** @type {ReadableStream<Uint8Array>} */ (response.body).getReader();
   const decoder = new TextDecoder();
   /** @type {string[]} */
-  let pieces = [];
-  for (let part = await next(reader); !part.done; part = await next(reader)) {
-    const lines = decoder.decode(part.value, { stream: true }).split("\n");
+  let partialLine = [];
+  for (
+    let chunk = await readWithTimeout(reader);
+    !chunk.done;
+    chunk = await readWithTimeout(reader)
+  ) {
+    const lines = decoder.decode(chunk.value, { stream: true }).split("\n");
     for (const line of lines.slice(0, -1)) {
-      pieces.push(line);
-      const whole = pieces.join("");
-      pieces = [];
-      if (whole.startsWith("data: ")) {
-        hear(whole.slice(6));
+      partialLine.push(line);
+      const fullLine = partialLine.join("");
+      partialLine = [];
+      if (fullLine.startsWith("data: ")) {
+        onData(fullLine.slice(6));
       }
     }
-    pieces.push(lines[lines.length - 1]);
+    partialLine.push(lines[lines.length - 1]);
   }
 }

@@ -1,12 +1,12 @@
-// The reader's chats: to choose one, to delete it, to take all of them along.
+// The chat list: select, rename, delete, export and import.
 
 import { chats } from "./chats.js";
-import { beginToWrite } from "./composer.js";
-import { focused, h, useRef, useState } from "./lib.js";
-import { moment, t } from "./texts.js";
+import { focusComposer } from "./composer.js";
+import { focusOnMount, h, useRef, useState } from "./lib.js";
+import { formatTime, t } from "./texts.js";
 
-/** So many are found by looking. */
-const FEW = 7;
+/** The search box appears when there are more chats than this. */
+const SEARCH_THRESHOLD = 7;
 
 function exportAll() {
   const file = new Blob([chats.exported()], { type: "application/json" });
@@ -17,25 +17,25 @@ function exportAll() {
   URL.revokeObjectURL(link.href);
 }
 
-/** Whether it speaks of what is searched for. @param {import("./chats.js").Chat} chat @param {string} search in small letters */
-function speaksOf(chat, search) {
+/** @param {import("./chats.js").Chat} chat @param {string} search in lower case */
+function matchesSearch(chat, search) {
   return (
     chat.title.toLowerCase().includes(search) ||
     chat.messages.some(({ text }) => text.toLowerCase().includes(search))
   );
 }
 
-function selected(/** @type {HTMLInputElement | null} */ field) {
+function selectOnMount(/** @type {HTMLInputElement | null} */ field) {
   field?.focus();
   field?.select();
 }
 
 /**
- * Where a chat gets its name: Enter keeps it, and so does whoever goes on elsewhere. Escape does not.
- * @param {{ chat: import("./chats.js").Chat, done: (elsewhere: boolean) => void }} props
+ * The input for renaming a chat. Enter or moving the focus saves the name; Escape cancels.
+ * @param {{ chat: import("./chats.js").Chat, done: (focusMoved: boolean) => void }} props
  */
-function Naming({ chat, done }) {
-  const keep = (/** @type {any} */ event) => {
+function RenameInput({ chat, done }) {
+  const commit = (/** @type {any} */ event) => {
     const title = event.target.value.trim();
     if (title && title !== chat.title) {
       chats.put({ ...chat, title });
@@ -43,20 +43,20 @@ function Naming({ chat, done }) {
     done(event.relatedTarget !== null);
   };
   return h("input", {
-    ref: selected,
+    ref: selectOnMount,
     "aria-label": t("nameOfChat"),
     defaultValue: chat.title,
     maxLength: 200,
     dir: "auto",
     autocomplete: "off",
     enterkeyhint: "done",
-    onBlur: keep,
+    onBlur: commit,
     onKeyDown: (/** @type {any} */ event) => {
       if (event.key === "Escape") {
         event.target.value = chat.title;
       }
       if (["Escape", "Enter"].includes(event.key) && !event.isComposing) {
-        event.preventDefault(); // by then the focus is on a button
+        event.preventDefault(); // by the time of the default action, a button has the focus
         event.target.blur();
       }
     },
@@ -64,12 +64,12 @@ function Naming({ chat, done }) {
 }
 
 /** @param {{ chat: import("./chats.js").Chat, chosen: boolean, pick: () => void, remove: () => void }} props */
-function Row({ chat, chosen, pick, remove }) {
-  const [naming, setNaming] = useState(/** @type {"" | "now" | "done"} */ (""));
+function ChatRow({ chat, chosen, pick, remove }) {
+  const [renameState, setRenameState] = useState(/** @type {"" | "now" | "done"} */ (""));
   const title = chat.title || t("untitled");
-  if (naming === "now") {
-    const done = (/** @type {boolean} */ elsewhere) => setNaming(elsewhere ? "" : "done");
-    return h("li", { class: "chosen" }, h(Naming, { chat, done }));
+  if (renameState === "now") {
+    const done = (/** @type {boolean} */ focusMoved) => setRenameState(focusMoved ? "" : "done");
+    return h("li", { class: "chosen" }, h(RenameInput, { chat, done }));
   }
   return h(
     "li",
@@ -83,7 +83,7 @@ function Row({ chat, chosen, pick, remove }) {
         onClick: pick,
       },
       h("bdi", {}, title),
-      h("small", {}, moment(chat.changed / 1000)),
+      h("small", {}, formatTime(chat.changed / 1000)),
     ),
     chosen &&
       h(
@@ -91,10 +91,10 @@ function Row({ chat, chosen, pick, remove }) {
         {
           type: "button",
           class: "quiet",
-          ref: naming === "done" ? focused : undefined,
+          ref: renameState === "done" ? focusOnMount : undefined,
           "aria-label": t("renameNamed", { title }),
           title: t("rename"),
-          onClick: () => setNaming("now"),
+          onClick: () => setRenameState("now"),
         },
         "✎",
       ),
@@ -113,38 +113,38 @@ function Row({ chat, chosen, pick, remove }) {
 }
 
 /** @param {{ chosen: string, choose: (id: string | null) => void }} props */
-export function Shelf({ chosen, choose }) {
+export function ChatList({ chosen, choose }) {
   const [open, setOpen] = useState(false);
-  const [said, say] = useState("");
+  const [status, setStatus] = useState("");
   const [search, setSearch] = useState("");
-  const sought = search.trim().toLowerCase();
-  const found = sought ? chats.all.filter((chat) => speaksOf(chat, sought)) : chats.all;
-  const input = useRef(/** @type {HTMLInputElement | null} */ (null));
-  const unfold = useRef(/** @type {HTMLButtonElement | null} */ (null));
-  const anew = useRef(/** @type {HTMLButtonElement | null} */ (null));
+  const query = search.trim().toLowerCase();
+  const matches = query ? chats.all.filter((chat) => matchesSearch(chat, query)) : chats.all;
+  const fileInput = useRef(/** @type {HTMLInputElement | null} */ (null));
+  const toggleButton = useRef(/** @type {HTMLButtonElement | null} */ (null));
+  const newChatButton = useRef(/** @type {HTMLButtonElement | null} */ (null));
   const pick = (/** @type {string | null} */ id) => {
     choose(id);
     if (open) {
-      unfold.current?.focus(); // what was pressed is folded away
+      toggleButton.current?.focus(); // the pressed button is about to be hidden
       setOpen(false);
     }
     if (id === null) {
-      beginToWrite();
+      focusComposer();
     }
   };
   const remove = (/** @type {string} */ id) => {
     if (confirm(t("removeSure"))) {
       chats.remove(id);
-      anew.current?.focus();
+      newChatButton.current?.focus();
     }
   };
-  const take = async (/** @type {any} */ event) => {
+  const importFile = async (/** @type {any} */ event) => {
     const file = event.target.files[0];
     event.target.value = "";
     try {
-      say(t("imported", { count: chats.import(await file.text()) }));
+      setStatus(t("imported", { count: chats.import(await file.text()) }));
     } catch {
-      say(t("notImported"));
+      setStatus(t("notImported"));
     }
   };
   return h(
@@ -158,7 +158,7 @@ export function Shelf({ chosen, choose }) {
         {
           type: "button",
           class: "unfold",
-          ref: unfold,
+          ref: toggleButton,
           "aria-expanded": open,
           "aria-controls": "chats",
           onClick: () => setOpen(!open),
@@ -167,7 +167,7 @@ export function Shelf({ chosen, choose }) {
       ),
       h(
         "button",
-        { type: "button", class: "new", ref: anew, onClick: () => pick(null) },
+        { type: "button", class: "new", ref: newChatButton, onClick: () => pick(null) },
         `+ ${t("newChat")}`,
       ),
     ),
@@ -176,7 +176,7 @@ export function Shelf({ chosen, choose }) {
     h(
       "div",
       { id: "chats", class: "fold" },
-      (chats.all.length > FEW || search) &&
+      (chats.all.length > SEARCH_THRESHOLD || search) &&
         h("input", {
           type: "search",
           "aria-label": t("searchChats"),
@@ -187,8 +187,8 @@ export function Shelf({ chosen, choose }) {
       h(
         "ul",
         {},
-        found.map((chat) =>
-          h(Row, {
+        matches.map((chat) =>
+          h(ChatRow, {
             key: chat.id,
             chat,
             chosen: chat.id === chosen,
@@ -197,7 +197,7 @@ export function Shelf({ chosen, choose }) {
           }),
         ),
       ),
-      found.length === 0 && search && h("p", { class: "quiet" }, t("noChatFound")),
+      matches.length === 0 && search && h("p", { class: "quiet" }, t("noChatFound")),
       h(
         "div",
         { class: "carry" },
@@ -206,16 +206,16 @@ export function Shelf({ chosen, choose }) {
           { type: "button", disabled: chats.all.length === 0, onClick: exportAll },
           t("exportAll"),
         ),
-        h("button", { type: "button", onClick: () => input.current?.click() }, t("importFile")),
+        h("button", { type: "button", onClick: () => fileInput.current?.click() }, t("importFile")),
         h("input", {
-          ref: input,
+          ref: fileInput,
           type: "file",
           accept: ".json,application/json",
           hidden: true,
-          onChange: take,
+          onChange: importFile,
         }),
       ),
-      h("p", { role: "status", class: "quiet" }, said),
+      h("p", { role: "status", class: "quiet" }, status),
     ),
   );
 }

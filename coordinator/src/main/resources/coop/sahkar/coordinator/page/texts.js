@@ -1,82 +1,87 @@
-// What the pages say, in the reader's language.
+// Localization and formatting.
 
-import { LANGUAGES, WORDS } from "./words.js";
+import { LANGUAGES, TEXTS } from "./words.js";
 
-/** @typedef {keyof typeof WORDS} Word */
+/** @typedef {keyof typeof TEXTS} TextKey */
 /** @typedef {keyof typeof LANGUAGES} Language */
 
-const KEPT = "sahkar.language";
+const LANGUAGE_STORAGE_KEY = "sahkar.language";
 
 /** @returns {Language} */
-function wanted() {
-  let kept = null;
+function preferredLanguage() {
+  let stored = null;
   try {
-    kept = localStorage.getItem(KEPT);
+    stored = localStorage.getItem(LANGUAGE_STORAGE_KEY);
   } catch {
-    // Then the browser's own language it is.
+    // Fall back to the browser's language.
   }
   return /** @type {Language} */ (
-    [kept, ...navigator.languages.map((tag) => tag.slice(0, 2))].find(
+    [stored, ...navigator.languages.map((tag) => tag.slice(0, 2))].find(
       (tag) => tag !== null && tag in LANGUAGES,
     ) ?? "en"
   );
 }
 
 /** @type {Language} */
-let language = wanted();
+let language = preferredLanguage();
 document.documentElement.lang = language;
 
-export function spoken() {
+export function getLanguage() {
   return language;
 }
 
 /** @param {string} tag */
-export function speak(tag) {
+export function setLanguage(tag) {
   language = /** @type {Language} */ (tag);
   document.documentElement.lang = tag;
   try {
-    localStorage.setItem(KEPT, tag);
+    localStorage.setItem(LANGUAGE_STORAGE_KEY, tag);
   } catch {
-    // It holds until the page is closed.
+    // The choice lasts until the page is closed.
   }
 }
 
 /**
- * A text in the reader's language.
- * @param {Word} word
- * @param {Record<string, string | number>} [filled] what is put in; numbers as the language writes them
+ * Returns a text in the user's language.
+ * @param {TextKey} textKey
+ * @param {Record<string, string | number>} [values] placeholder values; numbers are localized
  */
-export function t(word, filled = {}) {
-  const text = WORDS[word][language === "hi" ? 1 : 0];
-  return text.replace(/\{(\w+)\}/g, (whole, name) => {
-    const value = filled[name];
-    return value === undefined ? whole : typeof value === "number" ? number(value) : value;
+export function t(textKey, values = {}) {
+  const text = TEXTS[textKey][language === "hi" ? 1 : 0];
+  return text.replace(/\{(\w+)\}/g, (placeholder, name) => {
+    const value = values[name];
+    return value === undefined
+      ? placeholder
+      : typeof value === "number"
+        ? formatNumber(value)
+        : value;
   });
 }
 
 /**
- * What a coordinator's code means; empty where its own words are to say it.
- * @param {"refused" | "finding" | "mend"} kind of what
+ * The localized text for a coordinator's code; empty if the coordinator's own message should be
+ * shown.
+ * @param {"refused" | "finding" | "mend"} kind an API error, a finding, or a finding's remedy
  * @param {string | null} [code]
- * @param {Record<string, string | number>} [filled]
+ * @param {Record<string, string | number>} [values]
  */
-export function meaning(kind, code, filled) {
-  const word = /** @type {Word} */ (`${kind}_${code}`);
-  return word in WORDS ? t(word, filled) : "";
+export function textForCode(kind, code, values) {
+  const textKey = /** @type {TextKey} */ (`${kind}_${code}`);
+  return textKey in TEXTS ? t(textKey, values) : "";
 }
 
 /** @param {number} value @param {Intl.NumberFormatOptions} [options] */
-export function number(value, options) {
+export function formatNumber(value, options) {
   return new Intl.NumberFormat(language === "hi" ? "hi-IN" : "en", options).format(value);
 }
 
 /** @param {number} part @param {number} whole */
-export function percent(part, whole) {
-  return number(whole > 0 ? Math.min(1, part / whole) : 0, { style: "percent" });
+export function formatPercent(part, whole) {
+  return formatNumber(whole > 0 ? Math.min(1, part / whole) : 0, { style: "percent" });
 }
 
 /** @param {number} bytes */
-export function size(bytes) {
+export function formatBytes(bytes) {
   const units = ["B", "KB", "MB", "GB", "TB", "PB"];
   let unit = 0;
   let value = bytes;
@@ -84,11 +89,11 @@ export function size(bytes) {
     value /= 1000;
     unit++;
   }
-  return `${number(value, { maximumSignificantDigits: value < 100 ? 2 : 3 })} ${units[unit]}`;
+  return `${formatNumber(value, { maximumSignificantDigits: value < 100 ? 2 : 3 })} ${units[unit]}`;
 }
 
 /** @param {number} unixSeconds */
-export function moment(unixSeconds) {
+export function formatTime(unixSeconds) {
   const date = new Date(unixSeconds * 1000);
   const today = date.toDateString() === new Date().toDateString();
   return new Intl.DateTimeFormat(language === "hi" ? "hi-IN" : undefined, {
@@ -99,7 +104,7 @@ export function moment(unixSeconds) {
 }
 
 /** @param {string} isoDay such as 2026-03-01 */
-export function day(isoDay) {
+export function formatDate(isoDay) {
   const format = new Intl.DateTimeFormat(language === "hi" ? "hi-IN" : undefined, {
     dateStyle: "medium",
     timeZone: "UTC",
@@ -107,8 +112,8 @@ export function day(isoDay) {
   return format.format(new Date(isoDay));
 }
 
-/** A stretch of time in its largest whole unit. @param {number} millis */
-export function duration(millis) {
+/** Formats a duration in the largest unit that divides it evenly. @param {number} millis */
+export function formatDuration(millis) {
   const units = /** @type {const} */ ([
     ["day", 86_400_000],
     ["hour", 3_600_000],
@@ -116,46 +121,51 @@ export function duration(millis) {
     ["second", 1_000],
     ["millisecond", 1],
   ]);
-  const [unit, length] = units.find((one) => millis > 0 && millis % one[1] === 0) ?? units[3];
-  return number(millis / length, { style: "unit", unit, unitDisplay: "long" });
+  const [unit, unitMillis] =
+    units.find((entry) => millis > 0 && millis % entry[1] === 0) ?? units[3];
+  return formatNumber(millis / unitMillis, { style: "unit", unit, unitDisplay: "long" });
 }
 
-/** An amount of the ledger, exactly. @param {number} micros */
-export function credits(micros) {
-  return t("credits", { amount: number(micros / 1e6, { maximumFractionDigits: 6 }) });
+/** Formats a ledger amount exactly. @param {number} micros */
+export function formatCredits(micros) {
+  return t("credits", { amount: formatNumber(micros / 1e6, { maximumFractionDigits: 6 }) });
 }
 
-/** About how much it is. @param {number} micros */
-export function someCredits(micros) {
-  const amount = number(Math.max(micros / 1e6, 0.01), { maximumSignificantDigits: 3 });
+/** @param {number} micros */
+export function formatRoundedCredits(micros) {
+  const amount = formatNumber(Math.max(micros / 1e6, 0.01), { maximumSignificantDigits: 3 });
   return t(micros < 1e4 ? "creditsFew" : "credits", { amount });
 }
 
 /** @param {number} count */
-export function machines(count) {
+export function formatMachineCount(count) {
   return count === 1 ? t("oneMachine") : t("machines", { count });
 }
 
 /**
- * A name that somebody chose, for a sentence: whatever it holds, it cannot turn round the rest.
+ * Wraps a user-chosen name so that it cannot change the direction of the surrounding text.
  * @param {string} name
  */
-export function isolated(name) {
+export function bidiIsolate(name) {
   return `\u2068${name.replace(/[\u202a-\u202e\u2066-\u2069]/g, "")}\u2069`;
 }
 
-/** Blocks by their numbers, as commands and logs have them. @param {number} first @param {number} end behind the last */
-export function blocks(first, end) {
+/**
+ * Formats a range of layers, numbered as in commands and logs.
+ * @param {number} first
+ * @param {number} end exclusive
+ */
+export function formatLayers(first, end) {
   return end - first === 1 ? t("block", { first }) : t("blocks", { first, last: end - 1 });
 }
 
 /**
- * Copies text, also where a page that came unencrypted may not use the clipboard, and says so on
- * the button that was pressed.
+ * Copies text and confirms it on the pressed button. Also works over plain HTTP, where the
+ * Clipboard API is unavailable.
  * @param {string} text
  * @param {HTMLElement} button
  */
-export async function copied(text, button) {
+export async function copyToClipboard(text, button) {
   try {
     await navigator.clipboard.writeText(text);
   } catch {
@@ -167,9 +177,9 @@ export async function copied(text, button) {
     field.remove();
     button.focus();
   }
-  const before = button.textContent;
+  const originalLabel = button.textContent;
   button.textContent = t("copied");
   setTimeout(() => {
-    button.textContent = before;
+    button.textContent = originalLabel;
   }, 1500);
 }

@@ -1,9 +1,9 @@
-// Who gave how much, as thanks; and the ledger of one account.
+// The list of contributors, and the ledger of one account.
 
-import { useTold } from "./deeds.js";
+import { useFetch } from "./deeds.js";
 import { h, useEffect, useState } from "./lib.js";
-import { Pages } from "./machines.js";
-import { credits, isolated, moment, someCredits, t } from "./texts.js";
+import { Pagination } from "./machines.js";
+import { bidiIsolate, formatCredits, formatRoundedCredits, formatTime, t } from "./texts.js";
 
 /**
  * @typedef {object} Balance
@@ -14,35 +14,37 @@ import { credits, isolated, moment, someCredits, t } from "./texts.js";
  * @property {number} workers
  */
 
-const PAGE = 50;
-const COMMONS = "commons";
+const PAGE_SIZE = 50;
+const ANONYMOUS_ACCOUNT = "commons";
 
 /** @param {string} account */
-function called(account) {
-  return account === COMMONS ? t("commons") : isolated(account.replace(/^worker\//, ""));
+function displayName(account) {
+  return account === ANONYMOUS_ACCOUNT
+    ? t("commons")
+    : bidiIsolate(account.replace(/^worker\//, ""));
 }
 
 /** @param {{ name: string }} props */
-function Statement({ name }) {
-  const { value, problem } = useTold(`v1/ledger?${new URLSearchParams({ account: name })}`);
+function AccountStatement({ name }) {
+  const { value, problem } = useFetch(`v1/ledger?${new URLSearchParams({ account: name })}`);
   /** @type {Balance | undefined} */
-  const found = value?.data[0];
-  if (!found) {
-    return problem || (value && h("p", {}, t("noAccount", { name: isolated(name) })));
+  const balance = value?.data[0];
+  if (!balance) {
+    return problem || (value && h("p", {}, t("noAccount", { name: bidiIsolate(name) })));
   }
   return h(
     "div",
     { class: "card" },
-    h("h3", {}, called(found.account)),
+    h("h3", {}, displayName(balance.account)),
     h(
       "dl",
       { class: "facts" },
       /** @type {const} */ ([
-        ["gave", found.earned_micros],
-        ["took", found.spent_micros],
-        ["balance", found.balance_micros],
-      ]).map(([word, micros]) =>
-        h("div", { key: word }, h("dt", {}, t(word)), h("dd", {}, credits(micros))),
+        ["gave", balance.earned_micros],
+        ["took", balance.spent_micros],
+        ["balance", balance.balance_micros],
+      ]).map(([textKey, micros]) =>
+        h("div", { key: textKey }, h("dt", {}, t(textKey)), h("dd", {}, formatCredits(micros))),
       ),
     ),
     value.postings.length > 0 &&
@@ -65,15 +67,15 @@ function Statement({ name }) {
           "tbody",
           {},
           value.postings
-            .slice(-PAGE)
+            .slice(-PAGE_SIZE)
             .reverse()
-            .map((/** @type {any} */ posting, /** @type {number} */ at) =>
+            .map((/** @type {any} */ posting, /** @type {number} */ index) =>
               h(
                 "tr",
-                { key: at },
-                h("th", { scope: "row" }, moment(posting.at)),
-                h("td", { "data-label": t("gave") }, credits(posting.earned_micros)),
-                h("td", { "data-label": t("took") }, credits(posting.spent_micros)),
+                { key: index },
+                h("th", { scope: "row" }, formatTime(posting.at)),
+                h("td", { "data-label": t("gave") }, formatCredits(posting.earned_micros)),
+                h("td", { "data-label": t("took") }, formatCredits(posting.spent_micros)),
               ),
             ),
         ),
@@ -85,34 +87,35 @@ function Statement({ name }) {
 export function Thanks({ account }) {
   const [first, setFirst] = useState(0);
   const [name, setName] = useState("");
-  const own = account?.account ?? "";
-  useEffect(() => setName(""), [own]);
-  const books = useTold(`v1/ledger?givers=true&first=${first}&count=${PAGE}`);
+  const ownAccount = account?.account ?? "";
+  useEffect(() => setName(""), [ownAccount]);
+  const ledger = useFetch(`v1/ledger?givers=true&first=${first}&count=${PAGE_SIZE}`);
   /** @type {Balance[]} */
-  const givers = books.value?.data ?? [];
+  const contributors = ledger.value?.data ?? [];
   return h(
     "section",
     { "aria-labelledby": "thanks" },
     h("h2", { id: "thanks" }, t("thanks")),
     h("p", {}, t("thanksWhy")),
-    books.problem,
-    books.value && givers.length === 0 && h("p", { class: "quiet" }, t("thanksNobody")),
-    givers.length > 0 && h("p", { class: "quiet" }, t(own ? "thanksList" : "thanksLabels")),
+    ledger.problem,
+    ledger.value && contributors.length === 0 && h("p", { class: "quiet" }, t("thanksNobody")),
+    contributors.length > 0 &&
+      h("p", { class: "quiet" }, t(ownAccount ? "thanksList" : "thanksLabels")),
     h(
       "ul",
       { class: "givers" },
-      givers.map((one) =>
+      contributors.map((contributor) =>
         h(
           "li",
-          { key: one.account },
-          h("bdi", {}, called(one.account)),
+          { key: contributor.account },
+          h("bdi", {}, displayName(contributor.account)),
           " ",
-          h("small", {}, someCredits(one.earned_micros)),
+          h("small", {}, formatRoundedCredits(contributor.earned_micros)),
         ),
       ),
     ),
-    books.value && h(Pages, { page: books.value, size: PAGE, go: setFirst }),
-    own && [
+    ledger.value && h(Pagination, { page: ledger.value, size: PAGE_SIZE, go: setFirst }),
+    ownAccount && [
       h("h2", {}, t("statement")),
       h(
         "form",
@@ -123,10 +126,15 @@ export function Thanks({ account }) {
             setName(event.target.elements.account.value.trim());
           },
         },
-        h("label", {}, t("account"), h("input", { name: "account", defaultValue: own, key: own })),
+        h(
+          "label",
+          {},
+          t("account"),
+          h("input", { name: "account", defaultValue: ownAccount, key: ownAccount }),
+        ),
         h("button", {}, t("look")),
       ),
-      h(Statement, { name: name || own, key: name || own }),
+      h(AccountStatement, { name: name || ownAccount, key: name || ownAccount }),
     ],
   );
 }

@@ -1,27 +1,30 @@
-// The page where members decide: what is put to the vote, the rules, and who gave what.
+// The governance page: proposals, the pool's policy, and contributors.
 
-import { useDeed, useTold } from "./deeds.js";
+import { useAction, useFetch } from "./deeds.js";
 import { h } from "./lib.js";
 import { Proposal } from "./proposal.js";
 import { RulesForm, ruleValue, tierName } from "./rules.js";
-import { act, setKey } from "./server.js";
-import { isolated, number, t } from "./texts.js";
+import { sendJson, setApiKey } from "./server.js";
+import { bidiIsolate, formatNumber, t } from "./texts.js";
 import { Thanks } from "./thanks.js";
 
 /**
- * Whose key this browser shows.
+ * The account of this browser's API key.
  * @typedef {object} Account
  * @property {string | null} account
  * @property {"operator" | "member" | "service" | null} role
- * @property {boolean} votes
- * @property {boolean} invites whether it lets machines join
+ * @property {boolean} votes whether the account may vote
+ * @property {boolean} invites whether the account may create join tokens
  */
 
-const LOOK_MILLIS = 15_000;
-const MOST_DECIDED = 10;
+const POLL_MILLIS = 15_000;
+const MAX_DECIDED_SHOWN = 10;
 
-/** @param {{ account: Account | null, wanted: import("./texts.js").Word }} props */
-export function Who({ account, wanted }) {
+/**
+ * Shows the current account, or asks for an API key with the text `wanted`.
+ * @param {{ account: Account | null, wanted: import("./texts.js").TextKey }} props
+ */
+export function AccountStatus({ account, wanted }) {
   if (!account?.account) {
     return h(
       "p",
@@ -38,7 +41,7 @@ export function Who({ account, wanted }) {
   return h(
     "p",
     { class: "who" },
-    t("youAre", { name: isolated(account.account) }),
+    t("youAre", { name: bidiIsolate(account.account) }),
     " ",
     account.role === "service" && `${t("youAreProgram")} `,
     h(
@@ -46,7 +49,7 @@ export function Who({ account, wanted }) {
       {
         type: "button",
         onClick: () => {
-          setKey("");
+          setApiKey("");
           dispatchEvent(new Event("sahkar-key-set"));
         },
       },
@@ -55,35 +58,35 @@ export function Who({ account, wanted }) {
   );
 }
 
-/** The limits of each tier, in a sentence. @param {import("./rules.js").Settings} settings */
-function limits(settings) {
+/** Describes each tier's limits in one sentence. @param {import("./rules.js").Settings} settings */
+function describeTierLimits(settings) {
   /** @type {Map<string, string[]>} */
   const tiers = new Map();
   for (const [name, value] of Object.entries(settings)) {
     const [group, tier, limit] = name.split(".");
     if (group === "tiers" && limit) {
-      const known = tiers.get(tier) ?? [];
-      tiers.set(tier, known);
+      const tierLimits = tiers.get(tier) ?? [];
+      tiers.set(tier, tierLimits);
       if (value !== "0") {
-        const word = /** @type {import("./texts.js").Word} */ (`rule_tiers_${limit}`);
-        known.push(t("limit", { value: ruleValue(name, value), limit: t(word) }));
+        const textKey = /** @type {import("./texts.js").TextKey} */ (`rule_tiers_${limit}`);
+        tierLimits.push(t("limit", { value: ruleValue(name, value), limit: t(textKey) }));
       }
     }
   }
-  return [...tiers].map(([tier, known]) =>
-    t("ruleLimits", { tier: tierName(tier), limits: known.join(", ") || t("unlimited") }),
+  return [...tiers].map(([tier, tierLimits]) =>
+    t("ruleLimits", { tier: tierName(tier), limits: tierLimits.join(", ") || t("unlimited") }),
   );
 }
 
 /** @param {{ settings: import("./rules.js").Settings }} props */
-function Rules({ settings }) {
+function PolicySummary({ settings }) {
   const value = (/** @type {string} */ name) => ruleValue(name, settings[name]);
   return h(
     "ul",
     { class: "plainly" },
     [
       t(settings.anonymous === "on" ? "ruleAnybody" : "ruleKeys"),
-      ...limits(settings),
+      ...describeTierLimits(settings),
       t(settings["votes.members_decide"] === "on" ? "ruleMembers" : "ruleOperators"),
       t("ruleVotes", {
         open: value("votes.open_minutes"),
@@ -98,29 +101,29 @@ function Rules({ settings }) {
 
 /** @param {{ account: Account | null }} props */
 export function TogetherPage({ account }) {
-  const proposals = useTold("v1/proposals", LOOK_MILLIS);
-  const policy = useTold("v1/policy/settings");
-  const deed = useDeed();
-  /** @type {import("./proposal.js").Proposed[]} */
-  const all = proposals.value?.data ?? [];
-  const open = all.filter((one) => one.outcome === "open");
-  const decided = all.filter((one) => one.outcome !== "open");
-  const card = (/** @type {import("./proposal.js").Proposed} */ proposal) =>
+  const proposals = useFetch("v1/proposals", POLL_MILLIS);
+  const policy = useFetch("v1/policy/settings");
+  const action = useAction();
+  /** @type {import("./proposal.js").ProposalData[]} */
+  const allProposals = proposals.value?.data ?? [];
+  const open = allProposals.filter((proposal) => proposal.outcome === "open");
+  const decided = allProposals.filter((proposal) => proposal.outcome !== "open");
+  const renderProposal = (/** @type {import("./proposal.js").ProposalData} */ proposal) =>
     h(Proposal, { key: proposal.id, proposal, account, again: proposals.again });
   return h(
     "main",
     { id: "content", class: "page" },
     h("h1", {}, t("togetherTitle")),
     h("p", { class: "lead" }, t("togetherWhy")),
-    h(Who, { account, wanted: "keyToVote" }),
+    h(AccountStatus, { account, wanted: "keyToVote" }),
     proposals.problem,
     h("h2", {}, t("openVotes")),
     proposals.value && open.length === 0 && h("p", { class: "quiet" }, t("noVotes")),
-    h("ul", { class: "cards" }, open.map(card)),
+    h("ul", { class: "cards" }, open.map(renderProposal)),
     h("h2", {}, t("rules")),
     policy.problem,
     policy.value && [
-      h(Rules, { settings: policy.value.settings }),
+      h(PolicySummary, { settings: policy.value.settings }),
       h(
         "details",
         {},
@@ -128,26 +131,26 @@ export function TogetherPage({ account }) {
         h(RulesForm, {
           settings: policy.value.settings,
           button: "propose",
-          busy: deed.busy,
+          busy: action.busy,
           reasons: true,
-          save: (changes, why) =>
-            deed.run(async () => {
-              await act("POST", "v1/proposals", { why, changes });
+          save: (changes, reason) =>
+            action.run(async () => {
+              await sendJson("POST", "v1/proposals", { why: reason, changes });
               proposals.again();
               scrollTo({ top: 0 });
             }),
         }),
-        deed.problem,
+        action.problem,
       ),
     ],
     decided.length > 0 && h("h2", {}, t("decidedVotes")),
-    h("ul", { class: "cards" }, decided.slice(0, MOST_DECIDED).map(card)),
-    decided.length > MOST_DECIDED &&
+    h("ul", { class: "cards" }, decided.slice(0, MAX_DECIDED_SHOWN).map(renderProposal)),
+    decided.length > MAX_DECIDED_SHOWN &&
       h(
         "details",
         {},
-        h("summary", {}, `${t("more")} (${number(decided.length - MOST_DECIDED)})`),
-        h("ul", { class: "cards" }, decided.slice(MOST_DECIDED).map(card)),
+        h("summary", {}, `${t("more")} (${formatNumber(decided.length - MAX_DECIDED_SHOWN)})`),
+        h("ul", { class: "cards" }, decided.slice(MAX_DECIDED_SHOWN).map(renderProposal)),
       ),
     h(Thanks, { account }),
   );

@@ -1,10 +1,9 @@
-// Every text of the pages, in every language: one line of the table for each. {names} stand for
-// what is put in.
+// All UI texts, one entry per text with all its translations. {name} is a placeholder.
 
 export const LANGUAGES = { en: "English", hi: "हिन्दी" };
 
 /** @satisfies {Record<string, [en: string, hi: string]>} */
-export const WORDS = {
+export const TEXTS = {
   chat: ["Chat", "बातचीत"],
   pool: ["Pool", "पूल"],
   join: ["Join", "जुड़ें"],
@@ -14,11 +13,11 @@ export const WORDS = {
   copied: ["Copied", "कॉपी हो गया"],
   cancel: ["Cancel", "रद्द करें"],
   away: [
-    "This coordinator does not answer. Trying again …",
+    "The coordinator is not responding. Retrying …",
     "यह समन्वयक उत्तर नहीं दे रहा। फिर से कोशिश हो रही है …",
   ],
 
-  keyAsked: ["This asks for an API key.", "इसके लिए API कुंजी चाहिए।"],
+  keyAsked: ["An API key is required.", "इसके लिए API कुंजी चाहिए।"],
   keyLabel: ["API key", "API कुंजी"],
   keyKept: ["It is kept in this browser.", "यह इसी ब्राउज़र में रखी जाती है।"],
   keyUnknown: [
@@ -37,20 +36,20 @@ export const WORDS = {
   renameNamed: ["Rename “{title}”", "“{title}” का नाम बदलें"],
   nameOfChat: ["Name of this chat", "इस बातचीत का नाम"],
   searchChats: ["Search in chats", "बातचीतों में खोजें"],
-  noChatFound: ["No chat speaks of this.", "किसी बातचीत में यह नहीं है।"],
+  noChatFound: ["No matching chats.", "किसी बातचीत में यह नहीं है।"],
   exportAll: ["Export", "निर्यात"],
   importFile: ["Import", "आयात"],
   imported: ["Chats added: {count}.", "जोड़ी गई बातचीतें: {count}।"],
   notImported: [
-    "This file holds no chats that were exported here.",
+    "This file is not a Sahkar chat export.",
     "इस फ़ाइल में यहाँ से निर्यात की हुई कोई बातचीत नहीं है।",
   ],
   notKept: [
-    "This browser keeps no chats: they are gone when the page is closed. Export what you need.",
+    "This browser cannot save chats: they are lost when the page is closed. Export what you need.",
     "यह ब्राउज़र बातचीत नहीं रखता: पन्ना बंद होते ही वह चली जाएगी। जो चाहिए, उसे निर्यात कर लें।",
   ],
   noRoom: [
-    "This browser has no room left: what is new is gone when the page is closed. Delete chats that you do not need, or export them.",
+    "This browser’s storage is full: new messages are lost when the page is closed. Delete chats that you do not need, or export them.",
     "इस ब्राउज़र में जगह नहीं बची: पन्ना बंद होते ही नई बातें चली जाएँगी। जो बातचीतें नहीं चाहिए, उन्हें हटाएँ, या निर्यात कर लें।",
   ],
 
@@ -60,7 +59,7 @@ export const WORDS = {
     "यहाँ लोगों के दिए हुए कंप्यूटर उत्तर देते हैं। आप जो लिखते हैं, उसे वे पढ़ सकते हैं, और {host} भी, जो उसे आगे भेजता है। कोई उसे दर्ज नहीं करता।",
   ],
   open: [
-    "The way there is not encrypted, so the networks between can read it too.",
+    "The connection is not encrypted, so the networks in between can read it too.",
     "वहाँ तक का रास्ता एन्क्रिप्टेड नहीं है, इसलिए बीच के नेटवर्क भी पढ़ सकते हैं।",
   ],
   keptHere: [
@@ -88,21 +87,21 @@ export const WORDS = {
   edit: ["Edit", "बदलें"],
   editNote: ["What follows is replaced.", "इसके बाद का सब बदल जाएगा।"],
   earlier: ["Earlier messages", "पहले के संदेश"],
-  wholeText: ["Show all of it", "पूरा दिखाएँ"],
+  wholeText: ["Show all", "पूरा दिखाएँ"],
   lessText: ["Show less", "कम दिखाएँ"],
-  newest: ["To the newest text", "सबसे नए पाठ पर"],
+  newest: ["Jump to latest", "सबसे नए पाठ पर"],
 
-  sending: ["On its way …", "भेजा जा रहा है …"],
+  sending: ["Sending …", "भेजा जा रहा है …"],
   waiting: ["Number {place} in the queue", "कतार में स्थान: {place}"],
   reading: ["Reading your text, {percent}", "आपका पाठ पढ़ा जा रहा है, {percent}"],
-  beginning: ["Looking for the first word …", "पहला शब्द ढूँढा जा रहा है …"],
+  beginning: ["Waiting for the first word …", "पहले शब्द की प्रतीक्षा है …"],
   mending: ["A machine is gone; looking for another …", "एक मशीन चली गई; दूसरी ढूँढी जा रही है …"],
   thinking: ["Thinking …", "सोच रहा है …"],
-  thoughts: ["Thoughts", "विचार"],
+  thoughts: ["Reasoning", "तर्क"],
   stopped: ["Stopped by you.", "आपने रोक दिया।"],
   answered: ["The answer is complete.", "उत्तर पूरा हुआ।"],
-  cutOff: ["The answer is as long as it may be.", "उत्तर अपनी अधिकतम लंबाई तक पहुँच गया।"],
-  goOn: ["Go on", "आगे बताओ"],
+  cutOff: ["The answer reached the length limit.", "उत्तर अपनी अधिकतम लंबाई तक पहुँच गया।"],
+  goOn: ["Continue", "आगे बताओ"],
   unfinished: ["This answer is not complete.", "यह उत्तर अधूरा है।"],
   broken: ["The connection was lost in the middle of the answer.", "उत्तर के बीच में संपर्क टूट गया।"],
   unreached: [
@@ -114,14 +113,15 @@ export const WORDS = {
   ringLive: ["{machines} answering", "उत्तर जारी: {machines}"],
   oneMachine: ["1 machine", "1 मशीन"],
   machines: ["{count} machines", "{count} मशीनें"],
-  blocks: ["blocks {first} to {last}", "ब्लॉक {first} से {last}"],
-  block: ["block {first}", "ब्लॉक {first}"],
+  blocks: ["layers {first} to {last}", "लेयर {first} से {last}"],
+  block: ["layer {first}", "लेयर {first}"],
   lost: [
-    "{machine} was lost in mid-answer. {heir} took over, and the text went on.",
+    "{machine} was lost during the answer. {heir} took over, and the answer continued.",
     "{machine} उत्तर के बीच में चली गई। {heir} ने काम सँभाला और पाठ आगे बढ़ा।",
   ],
 
-  // By the coordinator's codes. In English its own words are enough, but for the first.
+  // Keyed by the coordinator's error codes. English uses the coordinator's own message, except for
+  // the first.
   refused_context_length_exceeded: [
     "This chat is longer than the model can read. Begin a new chat, or shorten your message.",
     "यह बातचीत मॉडल की पढ़ने की सीमा से लंबी है। नई बातचीत शुरू करें, या अपना संदेश छोटा करें।",
@@ -146,7 +146,7 @@ export const WORDS = {
     "अभी लिखे जा रहे उत्तर: {running}। प्रतीक्षा में: {waiting}।",
   ],
   oneCoordinator: [
-    "One coordinator keeps the records. While it is away, nothing new can begin.",
+    "One coordinator keeps the records. While it is down, no new requests can start.",
     "एक समन्वयक सारा हिसाब रखता है। उसके न रहने पर कुछ नया शुरू नहीं हो सकता।",
   ],
   coordinators: [
@@ -154,49 +154,49 @@ export const WORDS = {
     "{count} समन्वयक मिलकर हिसाब रखते हैं; {spare} के रुकने से कोई नुकसान नहीं।",
   ],
   leaderless: [
-    "The coordinators are just choosing who leads. Answers go on meanwhile.",
+    "The coordinators are electing a leader. Answers continue in the meantime.",
     "समन्वयक अभी अपना अगुआ चुन रहे हैं। तब तक उत्तर चलते रहते हैं।",
   ],
   models: ["Models", "मॉडल"],
   noModels: ["No model is published yet.", "अभी कोई मॉडल प्रकाशित नहीं है।"],
   noModelsYet: [
-    "Whoever operates the pool publishes one on the page Operate.",
+    "An operator can publish one on the Operate page.",
     "पूल चलाने वाले “संचालन” पन्ने पर मॉडल प्रकाशित करते हैं।",
   ],
-  ready: ["answers", "उत्तर देता है"],
-  notReady: ["cannot answer", "उत्तर नहीं दे सकता"],
+  ready: ["ready", "तैयार"],
+  notReady: ["unavailable", "उपलब्ध नहीं"],
   modelFacts: [
-    "{blocks} blocks, {size}, up to {context} tokens",
-    "{blocks} ब्लॉक, {size}, अधिकतम {context} टोकन",
+    "{blocks} layers, {size}, up to {context} tokens",
+    "{blocks} लेयर, {size}, अधिकतम {context} टोकन",
   ],
-  missing: ["Nobody holds {blocks}.", "{blocks} किसी के पास नहीं।"],
-  andOthers: ["{blocks} and others", "{blocks} और दूसरे"],
+  missing: ["No machine holds {blocks}.", "{blocks} किसी मशीन के पास नहीं।"],
+  andOthers: ["{blocks} and others", "{blocks} और दूसरी"],
   thin: [
     "Only one machine holds {blocks}; yours could hold them too.",
     "{blocks} केवल एक मशीन के पास हैं; आपकी मशीन भी उन्हें रख सकती है।",
   ],
   safe: [
-    "Every block is on {count} machines or more: any one may leave.",
-    "हर ब्लॉक कम से कम {count} मशीनों पर है: कोई एक जा सकती है।",
+    "Every layer is on {count} machines or more: any one may leave.",
+    "हर लेयर कम से कम {count} मशीनों पर है: कोई एक जा सकती है।",
   ],
   withdrawn: ["It will be withdrawn on {when}.", "इसे {when} को हटाया जाएगा।"],
   stretch: ["{blocks}: {count}", "{blocks}: {count}"],
 
-  activity: ["Use through this coordinator", "इस समन्वयक से उपयोग"],
+  activity: ["Usage through this coordinator", "इस समन्वयक से उपयोग"],
   hour: ["Last hour", "पिछला घंटा"],
   day: ["Last day", "पिछला दिन"],
   used: [
-    "Requests: {requests}. Tokens: {tokens}. Most that waited at once: {waiting}.",
+    "Requests: {requests}. Tokens: {tokens}. Peak queue length: {waiting}.",
     "अनुरोध: {requests}। टोकन: {tokens}। एक साथ सबसे ज़्यादा प्रतीक्षा में: {waiting}।",
   ],
   machinesTitle: ["Machines", "मशीनें"],
   search: ["Search by name", "नाम से खोजें"],
   only_failing: ["Cannot load their part", "हिस्सा लोड नहीं हुआ"],
-  only_unreachable: ["Out of reach", "पहुँच से बाहर"],
-  only_excluded: ["Kept out", "बाहर रखी गईं"],
-  only_away: ["Away", "जो यहाँ नहीं"],
+  only_unreachable: ["Unreachable", "पहुँच से बाहर"],
+  only_excluded: ["Excluded", "बाहर रखी गईं"],
+  only_away: ["Offline", "ऑफ़लाइन"],
   machine: ["Machine", "मशीन"],
-  does: ["What it does", "क्या करती है"],
+  does: ["Status", "स्थिति"],
   lends: ["Lends", "देती है"],
   load: ["Load", "भार"],
   since: ["Since", "कब से"],
@@ -205,29 +205,26 @@ export const WORDS = {
   after: ["Next", "अगली"],
   nobodyFound: ["No machine has such a name.", "इस नाम की कोई मशीन नहीं।"],
   threads: ["threads: {count}", "थ्रेड: {count}"],
-  onCards: ["{size} of it on graphics cards", "इसमें से {size} ग्राफ़िक्स कार्ड पर"],
+  onCards: ["{size} of it on GPUs", "इसमें से {size} GPU पर"],
   perSecond: ["{size}/s of weights", "{size}/से. वेट"],
-  doing_serving: ["answers", "उत्तर देती है"],
-  doing_preparing: ["fetches its part, {percent}", "अपना हिस्सा ला रही है, {percent}"],
-  doing_failing: [
-    "could not load its part and tries again",
-    "अपना हिस्सा लोड नहीं कर पाई, फिर कोशिश करेगी",
-  ],
+  doing_serving: ["serving", "उत्तर देती है"],
+  doing_preparing: ["downloading its part, {percent}", "अपना हिस्सा ला रही है, {percent}"],
+  doing_failing: ["could not load its part; retrying", "अपना हिस्सा लोड नहीं कर पाई, फिर कोशिश करेगी"],
   doing_unreachable: [
-    "does nothing: the others cannot reach it yet",
+    "idle: other machines cannot reach it yet",
     "कुछ नहीं: बाकी मशीनें अभी इस तक नहीं पहुँच पातीं",
   ],
   doing_spare: ["in reserve: others hold all that is needed", "आरक्षित: जो चाहिए वह दूसरों के पास है"],
   doing_waiting: [
-    "does nothing yet: there is no model, or not memory enough for one",
+    "idle: there is no model, or not enough memory for one",
     "अभी कुछ नहीं: कोई मॉडल नहीं है, या उसके लिए मेमोरी कम है",
   ],
-  doing_leaving: ["leaves, and hands over its work", "जा रही है और काम सौंप रही है"],
+  doing_leaving: ["leaving and handing over its work", "जा रही है और काम सौंप रही है"],
   doing_excluded: [
-    "kept out: its answers were wrong, or an operator said so",
+    "excluded for wrong results, or by an operator",
     "बाहर: इसके उत्तर गलत थे, या संचालक ने ऐसा कहा",
   ],
-  doing_away: ["away", "यहाँ नहीं है"],
+  doing_away: ["offline", "ऑफ़लाइन"],
 
   events: ["What happened", "क्या हुआ"],
   noEvents: ["Nothing since this coordinator started.", "इस समन्वयक के शुरू होने से अब तक कुछ नहीं।"],
@@ -236,11 +233,11 @@ export const WORDS = {
   leaving: ["{who} is about to leave", "जाने वाली: {who}"],
   excluded: ["{who} was excluded", "बाहर की गई: {who}"],
   repaired: [
-    "An answer lost {who} and went on with others",
+    "An answer lost {who} and continued on other machines",
     "एक उत्तर के बीच में {who} का साथ छूटा, और वह दूसरों के साथ आगे बढ़ा",
   ],
   broken_off: [
-    "An answer lost {who} and ended there",
+    "An answer lost {who} and failed",
     "एक उत्तर के बीच में {who} का साथ छूटा, और वह वहीं रुक गया",
   ],
 
@@ -282,8 +279,8 @@ export const WORDS = {
     "इस पूल की मशीनें आपस में बिना एन्क्रिप्शन के बात करती हैं। केवल ऐसे नेटवर्क में कंप्यूटर दें जिस पर आपको भरोसा हो।",
   ],
   stepSee: [
-    "It says when it is there, and the page Pool shows it.",
-    "पहुँचने पर वह बताएगा, और पूल वाला पन्ना उसे दिखाएगा।",
+    "The worker reports when it has joined, and appears on the Pool page.",
+    "जुड़ने पर वर्कर बताएगा, और पूल वाला पन्ना उसे दिखाएगा।",
   ],
 
   together: ["Together", "मिलकर"],
@@ -321,7 +318,7 @@ export const WORDS = {
     "पक्ष में: {yes}। विपक्ष में: {no}। सदस्य: {members}।",
   ],
   needed: [
-    "Votes needed for it to count: {needed}. Open until {when}, or until the rest cannot turn it.",
+    "Votes needed for a quorum: {needed}. Open until {when}, or until the remaining votes cannot change the result.",
     "मान्य होने के लिए ज़रूरी मत: {needed}। मतदान {when} तक, या जब बाकी मतों से नतीजा न बदल सके।",
   ],
   yourVote: ["Your vote; you can change it until the end.", "आपका मत; अंत तक बदल सकते हैं।"],
@@ -335,13 +332,16 @@ export const WORDS = {
   no_quorum: ["too few voted", "मत कम पड़े"],
   impossible: ["adopted, but not possible any more", "पारित, पर अब संभव नहीं"],
   inLog: [
-    "Entry {index} of the coordinators’ log says so; it is the same at each of them.",
+    "Recorded in entry {index} of the log that all coordinators share.",
     "समन्वयकों के लॉग की प्रविष्टि {index} में दर्ज; वह हर समन्वयक के पास एक जैसी है।",
   ],
 
   rules: ["The rules in plain words", "नियम, सीधे शब्दों में"],
-  ruleAnybody: ["Anybody may ask, also without a key.", "कोई भी पूछ सकता है, बिना कुंजी के भी।"],
-  ruleKeys: ["Only who has a key may ask.", "केवल कुंजी वाले पूछ सकते हैं।"],
+  ruleAnybody: [
+    "Anyone may send requests, even without a key.",
+    "कोई भी पूछ सकता है, बिना कुंजी के भी।",
+  ],
+  ruleKeys: ["Requests require an API key.", "केवल कुंजी वाले पूछ सकते हैं।"],
   ruleMembers: [
     "The members decide about these rules, and nobody else.",
     "इन नियमों का फ़ैसला केवल सदस्य करते हैं।",
@@ -362,7 +362,7 @@ export const WORDS = {
     "आप जो लिखते हैं और जो उत्तर मिलता है, उसे कोई दर्ज नहीं करता।",
   ],
   ruleNotice: [
-    "Before a model goes, its users are told {notice} ahead.",
+    "Users get {notice} of notice before a model is withdrawn.",
     "मॉडल हटाने से {notice} पहले उसके उपयोगकर्ताओं को बताया जाता है।",
   ],
   allRules: ["All settings, and how to change one", "सारी सेटिंग, और उन्हें कैसे बदलें"],
@@ -374,11 +374,11 @@ export const WORDS = {
 
   thanks: ["Thank you", "धन्यवाद"],
   thanksWhy: [
-    "Whoever lends a machine is given credits for every token it computes, and whoever asks uses them. They buy nothing. When many wait, those who give get their turn sooner.",
+    "Contributors earn credits for every token that their machines compute, and requests spend them. Credits buy nothing, but when the pool is busy, contributors are served sooner.",
     "जो मशीन देता है, उसे हर टोकन की गणना पर क्रेडिट मिलते हैं; जो पूछता है, उसके क्रेडिट खर्च होते हैं। इनसे कुछ खरीदा नहीं जा सकता। भीड़ होने पर देने वालों की बारी पहले आती है।",
   ],
   thanksNobody: ["Nobody has computed anything yet.", "अभी तक किसी ने कोई गणना नहीं की।"],
-  thanksList: ["They gave, from A to Z:", "इन्होंने दिया, वर्णक्रम में:"],
+  thanksList: ["Contributors, from A to Z:", "इन्होंने दिया, वर्णक्रम में:"],
   thanksLabels: ["Names are shown to members, with a key.", "नाम सदस्यों को दिखते हैं, कुंजी दिखाने पर।"],
   credits: ["{amount} credits", "{amount} क्रेडिट"],
   creditsFew: ["under {amount} credits", "{amount} क्रेडिट से कम"],
@@ -398,13 +398,13 @@ export const WORDS = {
 
   operateTitle: ["Operate this pool", "पूल का संचालन"],
   operateKey: [
-    "This page is for whoever runs the pool. On the coordinator’s machine, this makes an operator’s key:",
+    "This page is for the pool’s operators. To create an operator’s key, run this on the coordinator’s machine:",
     "यह पन्ना पूल चलाने वालों के लिए है। समन्वयक वाली मशीन पर इससे संचालक की कुंजी बनती है:",
   ],
-  findings: ["What needs you", "किस पर ध्यान देना है"],
+  findings: ["Needs attention", "किस पर ध्यान देना है"],
   fine: ["Nothing is wrong that this coordinator can see.", "इस समन्वयक को कोई गड़बड़ी नहीं दिखती।"],
   findingsMore: [
-    "This looks as closely at a machine that lends memory; type it there:",
+    "To run the same checks on a worker’s machine, type this there:",
     "मेमोरी देने वाली किसी मशीन को इतनी ही बारीकी से देखने के लिए वहाँ यह टाइप करें:",
   ],
   clocksDiffer: [
@@ -413,7 +413,7 @@ export const WORDS = {
   ],
   now: ["now", "अभी"],
   soon: ["soon", "जल्द"],
-  later: ["in time", "फ़ुर्सत से"],
+  later: ["later", "फ़ुर्सत से"],
   machinesFailing: [
     "{count} could not load their part: their logs say why.",
     "{count} अपना हिस्सा लोड नहीं कर पाईं: कारण उनके लॉग में है।",
@@ -423,16 +423,16 @@ export const WORDS = {
     "{count} तक बाकी मशीनें नहीं पहुँच पातीं: उनका पोर्ट खोलें, या उन्हें --advertise के साथ शुरू करें।",
   ],
   machinesExcluded: [
-    "{count} kept out. Let them in again when their fault is mended.",
+    "{count} excluded. Readmit them once the problem is fixed.",
     "{count} बाहर रखी गई। खराबी ठीक होने पर फिर आने दें।",
   ],
   machinesAway: [
-    "{count} away. Forget those that will not come back.",
-    "{count} यहाँ नहीं। जो लौटने वाली नहीं, उन्हें भुला दें।",
+    "{count} offline. Forget those that will not come back.",
+    "{count} ऑफ़लाइन। जो लौटने वाली नहीं, उन्हें भुला दें।",
   ],
 
-  // By the codes of what a coordinator finds on its machine, and how each is mended. In English its
-  // own words are enough.
+  // Keyed by the codes of the problems that a coordinator detects on its machine (finding_) and of
+  // their remedies (mend_). English uses the coordinator's own message.
   finding_disk_full: ["", "{folder} की डिस्क भर गई है: केवल {free_bytes} खाली है।"],
   mend_disk_full: ["", "वहाँ जगह बनाएँ, या कम डिस्क दें: sahkar worker --disk SIZE"],
   finding_disk_fills: ["", "{folder} की डिस्क भरने वाली है: {free_bytes} खाली है।"],
@@ -504,11 +504,11 @@ export const WORDS = {
 
   keys: ["Keys", "कुंजियाँ"],
   keyNew: ["Make a key", "नई कुंजी बनाएँ"],
-  keyFor: ["Whose", "किसकी"],
-  keyNote: ["What for (optional)", "किस काम के लिए (ज़रूरी नहीं)"],
-  role: ["May", "अधिकार"],
-  role_member: ["ask and vote", "पूछना और मत देना"],
-  role_service: ["only ask, as a program", "केवल पूछना, प्रोग्राम की तरह"],
+  keyFor: ["Owner", "किसकी"],
+  keyNote: ["Purpose (optional)", "किस काम के लिए (ज़रूरी नहीं)"],
+  role: ["Permissions", "अधिकार"],
+  role_member: ["send requests and vote", "पूछना और मत देना"],
+  role_service: ["send requests only (for programs)", "केवल पूछना, प्रोग्राम की तरह"],
   role_operator: ["operate the pool", "पूल का संचालन"],
   keySecret: [
     "The key of {who}. It is shown this once, so copy it now:",
@@ -519,14 +519,14 @@ export const WORDS = {
   revoked: ["revoked, {when}", "रद्द, {when}"],
   limits: ["Limits and all other rules", "सीमाएँ और बाकी नियम"],
   membersDecide: [
-    "The members decide about these; propose a change on the page Together.",
+    "The members decide these rules; propose a change on the Together page.",
     "इनका फ़ैसला सदस्य करते हैं; बदलाव का प्रस्ताव “मिलकर” पन्ने पर रखें।",
   ],
 
   publish: ["Publish a model", "मॉडल प्रकाशित करें"],
   publishHow: [
-    "Type what a hub calls it. All of it is read through this coordinator once; workers then fetch their parts from the hub.",
-    "हब पर मॉडल का जो नाम है, वह लिखें। पूरा मॉडल एक बार इस समन्वयक से होकर पढ़ा जाता है; फिर वर्कर अपने हिस्से हब से खुद ले आते हैं।",
+    "Enter the model’s name on a hub such as Hugging Face. This coordinator reads the whole model once; workers then download their parts from the hub.",
+    "Hugging Face जैसे हब पर मॉडल का जो नाम है, वह लिखें। पूरा मॉडल एक बार इस समन्वयक से होकर पढ़ा जाता है; फिर वर्कर अपने हिस्से हब से खुद ले आते हैं।",
   ],
   publishFiles: [
     "Or choose a file of the coordinator’s machine from the list.",
@@ -538,28 +538,28 @@ export const WORDS = {
   ],
   publishGo: ["Publish", "प्रकाशित करें"],
   publishStopNamed: ["Stop publishing {model}", "{model} का प्रकाशन रोकें"],
-  publish_waiting: ["Waits until another model is read.", "दूसरा मॉडल पढ़े जाने की प्रतीक्षा में।"],
+  publish_waiting: ["Waiting until another model has been read.", "दूसरा मॉडल पढ़े जाने की प्रतीक्षा में।"],
   publish_reading: ["Looking for it …", "ढूँढा जा रहा है …"],
   publish_readingSome: ["Reading it: {percent} of {size}", "पढ़ा जा रहा है: {size} का {percent}"],
   publish_fetching: [
-    "Workers fetch their parts: {served} of {all} blocks are there.",
-    "वर्कर अपने हिस्से ला रहे हैं: {all} में से {served} ब्लॉक आ चुके।",
+    "Workers are downloading their parts: {served} of {all} layers are ready.",
+    "वर्कर अपने हिस्से ला रहे हैं: {all} में से {served} लेयर आ चुकीं।",
   ],
-  publish_served: ["It answers now.", "अब यह उत्तर देता है।"],
-  publish_failed: ["It is not published.", "यह प्रकाशित नहीं हुआ।"],
+  publish_served: ["The model is ready.", "मॉडल तैयार है।"],
+  publish_failed: ["Publishing failed.", "यह प्रकाशित नहीं हुआ।"],
   publish_stopped: ["Stopped by you.", "आपने रोक दिया।"],
   withdraw: ["Withdraw", "हटाएँ"],
   withdrawNamed: ["Withdraw {model}", "{model} हटाएँ"],
   keepModel: ["Keep it after all", "रहने दें"],
-  exclude: ["Keep out", "बाहर रखें"],
-  excludeNamed: ["Keep out {who}", "{who} को बाहर रखें"],
-  readmit: ["Let in again", "फिर आने दें"],
+  exclude: ["Exclude", "बाहर रखें"],
+  excludeNamed: ["Exclude {who}", "{who} को बाहर रखें"],
+  readmit: ["Readmit", "फिर आने दें"],
   forget: ["Forget", "भुला दें"],
   forgetNamed: ["Forget {who}", "{who} को भुला दें"],
 
   backup: ["Backup", "बैकअप"],
   backupWhy: [
-    "A file with all that the coordinators share: accounts, rules, the ledger, where the models are. No secret is in it. A new pool can begin with it.",
+    "A file with the coordinators’ shared state: accounts, rules, the ledger and model locations. It contains no secrets. A new pool can be restored from it.",
     "एक फ़ाइल, जिसमें समन्वयकों का सारा साझा हिसाब है: खाते, नियम, लेन-देन, मॉडलों का पता। इसमें कोई गुप्त बात नहीं। इससे नया पूल शुरू हो सकता है।",
   ],
   backupTake: ["Download a backup", "बैकअप डाउनलोड करें"],
@@ -573,12 +573,12 @@ export const WORDS = {
   noLimit: ["no limit", "कोई सीमा नहीं"],
   tier_anonymous: ["Without a key", "बिना कुंजी"],
   tier_member: ["Members", "सदस्य"],
-  group_tiers: ["Who may ask, and how much", "कौन पूछ सकता है, और कितना"],
+  group_tiers: ["Access and rate limits", "कौन पूछ सकता है, और कितना"],
   group_pool: ["Machines, queue and models", "मशीनें, कतार और मॉडल"],
-  group_ledger: ["What tokens cost, and whose turn it is", "टोकन का दाम, और किसकी बारी"],
+  group_ledger: ["Token prices and queue priority", "टोकन का दाम, और किसकी बारी"],
   group_votes: ["How votes are held", "मतदान कैसे होता है"],
   rule_tier: ["{tier}, {limit}", "{tier}, {limit}"],
-  rule_anonymous: ["People without a key may ask", "बिना कुंजी वाले भी पूछ सकते हैं"],
+  rule_anonymous: ["Allow requests without a key", "बिना कुंजी वाले भी पूछ सकते हैं"],
   rule_members_invite: [
     "Members let machines join, not only operators",
     "मशीनें जोड़ने की अनुमति सदस्य भी देते हैं, केवल संचालक नहीं",
@@ -594,29 +594,26 @@ export const WORDS = {
     "हर समन्वयक पर एक साथ उत्तर",
   ],
   rule_pool_default_answer_tokens: [
-    "Longest answer when nobody says how long, in tokens",
+    "Default answer length limit, in tokens",
     "लंबाई न बताने पर सबसे लंबा उत्तर, टोकन में",
   ],
-  rule_pool_ticket_lifetime_millis: [
-    "A pass for an answer is good for",
-    "उत्तर का प्रवेश-पत्र कितनी देर मान्य",
-  ],
+  rule_pool_ticket_lifetime_millis: ["Session ticket lifetime", "उत्तर का प्रवेश-पत्र कितनी देर मान्य"],
   rule_pool_lease_millis: ["A silent machine counts as lost after", "चुप मशीन कब खोई मानी जाए"],
   rule_pool_report_interval_millis: ["Machines report every", "मशीनें कितनी देर में हाल बताएँ"],
   rule_pool_detach_grace_millis: [
-    "A machine that is cut off keeps its place for",
-    "संपर्क टूटने पर मशीन की जगह कितनी देर रहे",
+    "A disconnected machine keeps its layers for",
+    "संपर्क टूटने पर मशीन की लेयर कितनी देर उसके पास रहें",
   ],
   rule_pool_kv_positions: [
-    "Room for conversations on each machine, in tokens",
-    "हर मशीन पर बातचीतों की जगह, टोकन में",
+    "KV cache capacity on each machine, in tokens",
+    "हर मशीन पर KV कैश की क्षमता, टोकन में",
   ],
   rule_pool_min_kv_positions: [
-    "Least room with which a model is served, in tokens",
-    "मॉडल चलाने के लिए कम से कम जगह, टोकन में",
+    "Minimum KV cache capacity to serve a model, in tokens",
+    "मॉडल चलाने के लिए KV कैश की न्यूनतम क्षमता, टोकन में",
   ],
   rule_pool_relay_bytes_per_second: [
-    "Passed on for a machine that cannot be reached, at most",
+    "Relay bandwidth limit for an unreachable machine",
     "पहुँच से बाहर की मशीन के लिए अधिकतम रफ़्तार",
   ],
   rule_pool_max_waiting_generations: [
@@ -625,38 +622,44 @@ export const WORDS = {
   ],
   rule_pool_max_wait_millis: ["Longest wait", "सबसे लंबी प्रतीक्षा"],
   rule_pool_resting_session_millis: [
-    "Machines remember a finished answer for",
-    "पूरा हुआ उत्तर मशीनों को कितनी देर याद रहे",
+    "Machines cache a finished chat for",
+    "पूरी हुई बातचीत मशीनों के कैश में कितनी देर रहे",
   ],
-  rule_pool_withdrawal_notice_seconds: ["Notice before a model goes", "मॉडल हटाने से कितना पहले सूचना"],
+  rule_pool_withdrawal_notice_seconds: [
+    "Notice before a model is withdrawn",
+    "मॉडल हटाने से कितना पहले सूचना",
+  ],
   rule_pool_audit_interval_millis: [
     "Machines are checked about every",
     "मशीनों की जाँच लगभग कितनी देर में",
   ],
   rule_ledger_prompt_price_micros: [
-    "A token read costs, for each block, in millionths of a credit",
-    "पढ़े गए टोकन का दाम, हर ब्लॉक पर, क्रेडिट के दस लाखवें हिस्सों में",
+    "Price of a prompt token per layer, in millionths of a credit",
+    "पढ़े गए टोकन का दाम, हर लेयर पर, क्रेडिट के दस लाखवें हिस्सों में",
   ],
   rule_ledger_answer_price_micros: [
-    "A token written costs, for each block, in millionths of a credit",
-    "लिखे गए टोकन का दाम, हर ब्लॉक पर, क्रेडिट के दस लाखवें हिस्सों में",
+    "Price of an output token per layer, in millionths of a credit",
+    "लिखे गए टोकन का दाम, हर लेयर पर, क्रेडिट के दस लाखवें हिस्सों में",
   ],
-  rule_ledger_usage_interval_millis: ["Use is written down every", "उपयोग कितनी देर में दर्ज हो"],
+  rule_ledger_usage_interval_millis: ["Usage is recorded every", "उपयोग कितनी देर में दर्ज हो"],
   rule_ledger_half_life_millis: [
-    "What was given or used counts half after",
+    "Half-life of past contribution and usage",
     "दिया और खर्च किया कितने समय बाद आधा गिना जाए",
   ],
-  rule_ledger_floor_weight: ["Turns of who gives nothing", "कुछ न देने वाले की बारियाँ"],
-  rule_ledger_most_weight: ["Turns of who gives most", "सबसे ज़्यादा देने वाले की बारियाँ"],
+  rule_ledger_floor_weight: [
+    "Queue weight of an account that contributes nothing",
+    "कुछ न देने वाले खाते की कतार में प्राथमिकता",
+  ],
+  rule_ledger_most_weight: ["Maximum queue weight", "कतार में अधिकतम प्राथमिकता"],
   rule_ledger_steady_micros: [
-    "Given lately for half of the turns between, in millionths of a credit",
-    "बीच की आधी बारियों के लिए हाल में दिया, क्रेडिट के दस लाखवें हिस्सों में",
+    "Recent contribution that earns the midpoint queue weight, in millionths of a credit",
+    "कतार में बीच की प्राथमिकता के लिए हाल का योगदान, क्रेडिट के दस लाखवें हिस्सों में",
   ],
   rule_votes_members_decide: ["Only the members change these rules", "ये नियम केवल सदस्य बदलते हैं"],
   rule_votes_open_minutes: ["A vote lasts", "मतदान की अवधि"],
-  rule_votes_quorum_percent: ["Part of the members that must vote", "कितने सदस्यों का मत देना ज़रूरी"],
+  rule_votes_quorum_percent: ["Share of members who must vote", "कितने सदस्यों का मत देना ज़रूरी"],
   rule_votes_approval_percent: [
-    "More than this part of the votes must be for it",
+    "Share of yes votes that a proposal must exceed",
     "पक्ष में इससे ज़्यादा मत चाहिए",
   ],
 };
