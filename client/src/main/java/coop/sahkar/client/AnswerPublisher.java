@@ -37,7 +37,7 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
             subscriber.onSubscribe(NO_OP_SUBSCRIPTION);
             subscriber.onError(
                     new IllegalStateException(
-                            "this answer has a subscriber already; ask again for another"));
+                            "this publisher already has a subscriber; call publish() again for another"));
             return;
         }
         StreamSubscription subscription = new StreamSubscription(subscriber, streamFactory.get());

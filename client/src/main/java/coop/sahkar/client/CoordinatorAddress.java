@@ -30,7 +30,7 @@ public record CoordinatorAddress(String host, int port) {
         String trimmed = text.strip();
         if (trimmed.toLowerCase(Locale.ROOT).startsWith("https://")) {
             throw new IllegalArgumentException(
-                    "%s: write host:port, and name the co-operative's certificate (ca.pem) beside it, which makes the connection encrypted"
+                    "%s: write host:port instead; to use TLS, also specify the CA certificate (ca.pem)"
                             .formatted(trimmed));
         }
         try {

@@ -38,7 +38,7 @@ final class Dispatcher {
         for (Profile profile : profiles) {
             if (!names.add(profile.name())) {
                 throw new IllegalArgumentException(
-                        "two providers are called '%s'; give one another name"
+                        "two providers are named '%s'; give one of them another name"
                                 .formatted(profile.name()));
             }
         }

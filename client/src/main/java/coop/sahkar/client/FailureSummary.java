@@ -45,7 +45,7 @@ final class FailureSummary {
                                     miss.candidate().profile().name(), miss.failure().message()));
         }
         if (!notTried.isEmpty()) {
-            messages.add("Not asked: " + reasons(notTried) + ".");
+            messages.add("Not tried: " + reasons(notTried) + ".");
         }
         return new Failure(
                 last.kind(),
@@ -63,11 +63,11 @@ final class FailureSummary {
             return Failure.of(
                     FailureKind.NOT_FOUND,
                     need.model().isEmpty()
-                            ? "No provider names a model; name one in the request."
+                            ? "No provider has a default model; specify one in the request."
                             : "No provider offers '%s'.".formatted(need.model()));
         }
         Optional<Duration> retryAfter = earliestRetry(Course.NEW, skipped);
-        String message = "No provider can answer this: " + reasons(skipped) + ".";
+        String message = "No provider can serve this request: " + reasons(skipped) + ".";
         return retryAfter.isPresent()
                 ? Failure.of(FailureKind.RATE, message).retryAfter(retryAfter)
                 : Failure.of(FailureKind.BAD_REQUEST, message);

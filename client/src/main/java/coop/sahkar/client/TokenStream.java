@@ -81,7 +81,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     @Override
     public TextPiece next() {
         if (!hasNext() || next == null) {
-            throw new NoSuchElementException("the answer is complete");
+            throw new NoSuchElementException("the stream has ended");
         }
         TextPiece piece = next;
         next = null;
@@ -247,8 +247,8 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
                     Failure.of(
                             FailureKind.TIMEOUT,
                             current.hasText()
-                                    ? "%s fell silent in the middle of its answer.".formatted(name)
-                                    : "%s did not begin to answer in time.".formatted(name)));
+                                    ? "%s timed out in the middle of its response.".formatted(name)
+                                    : "%s timed out before the first token.".formatted(name)));
         }
     }
 
@@ -291,6 +291,6 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     }
 
     private static Failure deadlineExceeded() {
-        return Failure.of(FailureKind.DEADLINE, "The time allowed for the answer has passed.");
+        return Failure.of(FailureKind.DEADLINE, "The request timed out.");
     }
 }

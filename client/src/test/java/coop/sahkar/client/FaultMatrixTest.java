@@ -155,7 +155,7 @@ class FaultMatrixTest {
         String limit = error("rate_limit_error");
         return Stream.of(
                 fault(
-                        "anthropic: nobody listens",
+                        "anthropic: connection refused",
                         refused(FaultMatrixTest::anthropicAt),
                         FailureKind.NETWORK),
                 fault(
@@ -195,7 +195,7 @@ class FaultMatrixTest {
     private static Stream<Arguments> ofThePool() {
         return Stream.of(
                 fault(
-                        "pool: nobody listens",
+                        "pool: connection refused",
                         refused(FaultMatrixTest::poolAt),
                         FailureKind.NETWORK),
                 fault(
@@ -218,7 +218,7 @@ class FaultMatrixTest {
                                 fail(out, ProblemCode.PROBLEM_CODE_MODEL_INCOMPLETE, 0)),
                         FailureKind.OVERLOAD),
                 fault(
-                        "pool: ends without a word",
+                        "pool: ends without a final event",
                         pool((request, out) -> out.onCompleted()),
                         FailureKind.BROKEN),
                 fault(

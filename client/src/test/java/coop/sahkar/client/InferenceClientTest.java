@@ -375,7 +375,7 @@ class InferenceClientTest {
                 InferenceClient client = connect(pool.address())) {
             assertThatThrownBy(() -> client.complete(QUESTION))
                     .isInstanceOf(InferenceException.PoolFault.class)
-                    .hasMessageContaining("without saying how");
+                    .hasMessageContaining("without a final event");
         }
     }
 

@@ -40,7 +40,7 @@ class Java17Test {
     @SystemStage
     void theExamplesOfTheDocumentationCompileAndRun(@TempDir Path folder) throws Exception {
         Optional<Path> java = java17();
-        assumeTrue(java.isPresent(), "the client on Java 17, of which no JDK is here");
+        assumeTrue(java.isPresent(), "the client on Java 17: no JDK 17 is installed");
         try (FakePool pool = FakePool.saying("A computer", " that lends", " a hand.")) {
             StringBuilder examples = new StringBuilder();
             for (String example : examples()) {
@@ -114,7 +114,7 @@ class Java17Test {
         assertThat(head.readInt()).as(name).isEqualTo(CLASS_MAGIC);
         int version = head.readInt();
         if (version > CLASS_VERSION_17) {
-            newer.add(name + " is of version " + version);
+            newer.add(name + " has class file version " + version);
         }
     }
 

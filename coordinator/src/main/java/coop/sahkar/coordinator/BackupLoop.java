@@ -58,17 +58,17 @@ public final class BackupLoop implements AutoCloseable {
             long now = time.unixMillis();
             if (backups.isDue(now)) {
                 Path file = backups.save(content.get(), now);
-                LOG.info("a backup is in {}", file);
+                LOG.info("wrote a backup to {}", file);
                 error = runCommand(file);
             }
         } catch (IOException e) {
             error =
-                    "no backup can be made (%s); it is tried again every %d minutes"
+                    "cannot create a backup (%s); retrying every %d minutes"
                             .formatted(e, POLL_MINUTES);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } catch (RuntimeException e) {
-            LOG.error("making a backup failed and will be tried again", e);
+            LOG.error("backup failed and will be retried", e);
         }
         if (!error.isEmpty() && !error.equals(lastError)) {
             LOG.warn("{}", error);
@@ -87,7 +87,7 @@ public final class BackupLoop implements AutoCloseable {
         Process process = shell.start();
         try {
             if (!process.waitFor(COMMAND_TIMEOUT_MINUTES, TimeUnit.MINUTES)) {
-                return "the backup command has not ended after %d minutes and is stopped: %s"
+                return "the backup command timed out after %d minutes and was stopped: %s"
                         .formatted(COMMAND_TIMEOUT_MINUTES, command);
             }
         } finally {
@@ -95,7 +95,7 @@ public final class BackupLoop implements AutoCloseable {
         }
         return process.exitValue() == 0
                 ? ""
-                : "the backup command ended with code %d: %s; the backup itself is in %s"
+                : "the backup command exited with code %d: %s; the backup itself is in %s"
                         .formatted(process.exitValue(), command, file);
     }
 

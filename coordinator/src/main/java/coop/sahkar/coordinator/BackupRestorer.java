@@ -53,7 +53,7 @@ public final class BackupRestorer {
                     "the pool cannot be restored to %s: %s".formatted(target, e), e);
         } catch (LogBrokenException e) {
             throw new CoordinatorException(
-                    "the pool cannot be restored to %s, where nothing can be written (%s): make room on its disk and restore it again"
+                    "the pool cannot be restored to %s, which is not writable (%s): free some disk space and restore it again"
                             .formatted(target, rootCauseMessage(e)),
                     e);
         } catch (LogFormatException | LogUnavailableException e) {
@@ -84,7 +84,7 @@ public final class BackupRestorer {
         try (Stream<Path> files = Files.list(target)) {
             if (files.findAny().isPresent()) {
                 throw new CoordinatorException(
-                        "%s is not empty: a pool is restored to a new folder".formatted(target));
+                        "%s is not empty: restore the pool to a new directory".formatted(target));
             }
         }
     }

@@ -87,7 +87,7 @@ final class DataDirectory implements AutoCloseable {
                             .orElse(null);
             if (foreignFile != null) {
                 throw new CoordinatorException(
-                        "%s is not a coordinator's data directory (it holds %s): name an empty or a new one"
+                        "%s is not a coordinator's data directory (it contains %s): specify an empty or new directory"
                                 .formatted(path, foreignFile.getFileName()));
             }
         }
@@ -97,7 +97,7 @@ final class DataDirectory implements AutoCloseable {
         FileLock lock = tryLock(lockChannel);
         if (lock == null) {
             throw new CoordinatorException(
-                    "another coordinator is running with %s: stop it, or name another data directory with --data"
+                    "another coordinator is running with %s: stop it, or specify another data directory with --data"
                             .formatted(path));
         }
     }
@@ -147,7 +147,7 @@ final class DataDirectory implements AutoCloseable {
         try {
             lockChannel.close();
         } catch (IOException e) {
-            throw new CoordinatorException("the lock of %s cannot be freed".formatted(path), e);
+            throw new CoordinatorException("cannot release the lock on %s".formatted(path), e);
         }
     }
 }

@@ -33,7 +33,7 @@ public final class HmacSecret {
             mac.init(key);
             return mac;
         } catch (NoSuchAlgorithmException | InvalidKeyException e) {
-            throw new IllegalStateException("every Java has " + ALGORITHM, e);
+            throw new IllegalStateException("every JVM must support " + ALGORITHM, e);
         }
     }
 }

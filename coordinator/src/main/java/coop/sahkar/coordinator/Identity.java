@@ -65,7 +65,7 @@ public record Identity(String id, UUID groupId, boolean joined) {
     private static CoordinatorException invalidDirectory(
             Path directory, @Nullable Exception cause) {
         return new CoordinatorException(
-                "%s is not a coordinator's data directory of this release: name another"
+                "%s is not a coordinator's data directory of this release: specify another directory"
                         .formatted(directory),
                 cause);
     }

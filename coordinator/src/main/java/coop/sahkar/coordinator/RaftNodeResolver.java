@@ -21,7 +21,7 @@ final class RaftNodeResolver {
                 && !lastKnown.raftEndpoint().isEmpty()
                 && !lastKnown.raftEndpoint().equals(self.endpoint())) {
             throw new CoordinatorException(
-                    "the other coordinators reach the log of %s at %s, not at %s: start it with --raft-listen %s, or remove it and join anew"
+                    "the other coordinators expect the Raft endpoint of %s at %s, not at %s: start it with --raft-listen %s, or remove it and join again"
                             .formatted(
                                     options.id(),
                                     lastKnown.raftEndpoint(),

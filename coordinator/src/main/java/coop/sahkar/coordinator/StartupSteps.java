@@ -39,7 +39,7 @@ final class StartupSteps {
         try {
             return HostKey.generate(options.dataDirectory(), random);
         } catch (IOException e) {
-            LOG.warn("no operator's key can be left in {}: {}", options.dataDirectory(), e);
+            LOG.warn("cannot write the operator key to {}: {}", options.dataDirectory(), e);
             return "";
         }
     }
@@ -53,7 +53,7 @@ final class StartupSteps {
                 new ClusterClient(options.joinAddress(), transport, time).groupWithRetries();
         if (group.getLevel() > FeatureLevel.SUPPORTED) {
             throw new CoordinatorException(
-                    "the pool is at feature level %d and this release knows %d: join with a newer one"
+                    "the pool is at feature level %d and this release supports %d: join with a newer release"
                             .formatted(group.getLevel(), FeatureLevel.SUPPORTED));
         }
         if (group.getMembersList().stream().anyMatch(m -> m.getId().equals(options.id()))) {
@@ -78,7 +78,7 @@ final class StartupSteps {
         }
         if (!directory.identity().joined()) {
             throw new CoordinatorException(
-                    "%s belongs to a coordinator that began a pool of its own: name another directory to join one"
+                    "%s belongs to a coordinator that founded its own pool: specify another data directory to join a pool"
                             .formatted(options.dataDirectory()));
         }
         saveMembership(directory.path(), raftNode.self().endpoint(), false);
@@ -100,9 +100,8 @@ final class StartupSteps {
                 log.catchUp(options.startTimeoutMillis(), removal.start());
             } catch (LogUnavailableException e) {
                 String removalReason =
-                        removal
-                                .checkNow(); // Ratis closes the log of a node that is no longer a
-                                             // voter
+                        removal.checkNow(); // Ratis closes the log of a node that is no longer a
+                // voter
                 throw removalReason.isEmpty() ? e : new RemovedException(removalReason, e);
             }
         }
@@ -128,7 +127,7 @@ final class StartupSteps {
         log.propose(command)
                 .ifPresent(refusal -> {
                     throw new CoordinatorException(
-                            "the pool does not take this coordinator in: " + refusal.message());
+                            "the pool rejected this coordinator: " + refusal.message());
                 });
     }
 

@@ -217,8 +217,8 @@ class CoordinatorTest {
         await().untilAsserted(() ->
                 assertThat(problem("tiny", 1).message())
                         .isEqualTo(
-                                "No worker serves blocks 0 to 5 of tiny (6 in all)."
-                                        + " tiny waits for workers: none is here."
+                                "No worker serves layers 0 to 5 of tiny (6 in all)."
+                                        + " tiny waits for workers: none is online."
                                         + " Start one with \"sahkar worker\"."));
         assertThat(problem("tiny", 513).kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
     }
@@ -363,7 +363,7 @@ class CoordinatorTest {
         Files.writeString(foreign.resolve("thesis.txt"), "years of work");
         assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c1", foreign), time))
                 .isInstanceOf(CoordinatorException.class)
-                .hasMessageContaining("it holds thesis.txt");
+                .hasMessageContaining("it contains thesis.txt");
         assertThat(foreign.toFile().list()).containsExactly("thesis.txt");
         coordinator.close();
         assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c2", data), time))

@@ -425,7 +425,7 @@ class IdentityTest extends FoundedTest {
         coordinator.close();
         assertThatThrownBy(() -> CoordinatorIdentity.read(data, "c2", time))
                 .isInstanceOf(CoordinatorException.class)
-                .hasMessageContaining("that of coordinator c1");
+                .hasMessageContaining("belongs to coordinator c1");
         coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), time);
         gateway = Gateway.start(coordinator, GatewayOptions.defaults().withAddress("127.0.0.1", 0));
         assertThat(coordinator.pool().state().members().nodes()).hasSize(1);

@@ -50,7 +50,7 @@ class LedgerPostingTest {
             coordinator.usage().record(use(1));
         }
         try (Coordinator coordinator = start(BRISK_MILLIS)) {
-            assertThat(spent(coordinator)).as("posted at the end").isEqualTo(360);
+            assertThat(spent(coordinator)).as("posted at shutdown").isEqualTo(360);
             Ledger ledger = coordinator.pool().state().ledger();
             assertThat(ledger.lastSequence("c1")).isEqualTo(2);
             assertThat(ledger.sumMicros()).isZero();

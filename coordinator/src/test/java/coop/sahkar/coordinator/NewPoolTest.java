@@ -16,7 +16,7 @@ class NewPoolTest {
     @Test
     void aNewPoolHasTodaysPolicyAndAnOlderOneItsOwn() {
         assertThat(PoolState.EMPTY.policy())
-                .as("what all logs began with")
+                .as("the initial policy of every log")
                 .isEqualTo(Policy.INITIAL);
         assertThat(policy(CoordinatorOptions.single("c1", data))).isEqualTo(Policy.DEFAULT);
         CoordinatorOptions told = CoordinatorOptions.single("c1", data).withPolicy(Policy.INITIAL);

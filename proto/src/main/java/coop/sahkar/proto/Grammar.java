@@ -49,7 +49,7 @@ public final class Grammar {
                 default -> {}
             }
             if (depth > Limits.MAX_GRAMMAR_DEPTH || rules > Limits.MAX_GRAMMAR_RULES) {
-                return Optional.of("has too many rules, or groups within groups");
+                return Optional.of("has too many rules, or too deeply nested groups");
             }
         }
         return Optional.empty();

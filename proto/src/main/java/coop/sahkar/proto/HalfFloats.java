@@ -39,7 +39,7 @@ final class HalfFloats {
                 narrow[i] = (short) NARROW.invokeExact(wide[i]);
             }
         } catch (Throwable e) {
-            throw new IllegalStateException("a conversion that cannot fail failed", e);
+            throw new IllegalStateException("unexpected failure in F16 conversion", e);
         }
     }
 
@@ -49,7 +49,7 @@ final class HalfFloats {
                 wide[i] = (float) WIDEN.invokeExact(narrow[i]);
             }
         } catch (Throwable e) {
-            throw new IllegalStateException("a conversion that cannot fail failed", e);
+            throw new IllegalStateException("unexpected failure in F16 conversion", e);
         }
     }
 

@@ -23,7 +23,7 @@ public final class SpokenStatus {
             return root.getMessage().replaceFirst(SYSCALL_PREFIX, "");
         }
         if (status.getCode() == Status.Code.UNIMPLEMENTED) {
-            return "what listens there is another kind of node, or of an older release";
+            return "the server is another kind of node, or runs an older release";
         }
         String description = status.getDescription();
         return description == null ? status.getCode().toString() : description;

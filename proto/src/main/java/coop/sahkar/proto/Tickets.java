@@ -89,7 +89,7 @@ public final class Tickets {
             return refused(
                     Problem.Kind.UNAUTHORIZED,
                     "The session ticket is signed with a key that is not known here; no coordinator"
-                            + " of this pool has named it.");
+                            + " of this pool has announced it.");
         }
         return open(wire, key, nowMillis);
     }
@@ -115,7 +115,7 @@ public final class Tickets {
                     sealed,
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
-                            "The session ticket expired %s ms ago; ask for a new one, or set the clocks."
+                            "The session ticket expired %s ms ago; ask for a new one, or synchronize the clocks."
                                     .formatted(nowMillis - ticket.expiresAtMillis())));
         }
         return new Valid(sealed);

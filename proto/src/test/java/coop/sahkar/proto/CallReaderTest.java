@@ -109,7 +109,7 @@ class CallReaderTest {
         assertThat(told(syntax, BOTH, List.of(text))).isEqualTo(wanted);
         for (int seed = 0; seed < 50; seed++) {
             assertThat(told(syntax, BOTH, cut(text, new Random(seed))))
-                    .as("cut by %d", seed)
+                    .as("split with seed %d", seed)
                     .isEqualTo(wanted);
         }
     }

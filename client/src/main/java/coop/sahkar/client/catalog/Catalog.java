@@ -40,7 +40,7 @@ public final class Catalog {
      */
     static List<FreeProvider> parse(String text) {
         return Json.parse(text)
-                .orElseThrow(() -> new IllegalArgumentException("the catalog is no JSON"))
+                .orElseThrow(() -> new IllegalArgumentException("the catalog is not valid JSON"))
                 .get("providers")
                 .elements()
                 .stream()

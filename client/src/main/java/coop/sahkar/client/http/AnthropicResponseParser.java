@@ -30,7 +30,7 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
                         .filter(Json::isObject)
                         .orElseThrow(() ->
                                 new MalformedResponseException(
-                                        "sent an event that is no JSON object"));
+                                        "sent an event that is not a JSON object"));
         return switch (event.get("type").text()) {
             case "message_start" -> onMessageStart(event.get("message"));
             case "content_block_start" -> onBlockStart(event.get("content_block"));
@@ -53,7 +53,7 @@ final class AnthropicResponseParser implements Dialect.ResponseParser {
     @Override
     public List<AnswerEvent> parseBody(Json body) throws MalformedResponseException {
         if (!body.get("type").text().equals("message")) {
-            throw new MalformedResponseException("sent JSON without an answer in it");
+            throw new MalformedResponseException("sent JSON that contains no completion");
         }
         List<AnswerEvent> events = new ArrayList<>(onMessageStart(body));
         for (Json block : body.get("content").elements()) {

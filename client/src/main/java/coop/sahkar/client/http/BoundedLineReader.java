@@ -50,7 +50,7 @@ final class BoundedLineReader {
         totalBytes += limit;
         if (totalBytes > ResponseLimits.MAX_STREAM_BYTES) {
             throw new MalformedResponseException(
-                    "sent more than %s bytes in one answer"
+                    "sent more than %s bytes in one response"
                             .formatted(ResponseLimits.MAX_STREAM_BYTES));
         }
         return limit > 0;

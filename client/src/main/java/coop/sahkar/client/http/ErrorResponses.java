@@ -35,7 +35,7 @@ final class ErrorResponses {
         if (status >= 300 && status < 400) {
             return Failure.of(
                     FailureKind.BROKEN,
-                    "%s redirects to %s, which is not followed with a key; set the base URL to where it lives."
+                    "%s redirects to %s, but redirects are not followed to protect the API key; set the base URL to the new location."
                             .formatted(name, sanitize(header.apply("location").orElse("nowhere"))));
         }
         String text = errorText(root, json.isPresent() ? "" : body);

@@ -45,14 +45,15 @@ final class FinishReasons {
             return new AnswerEvent.Failed(
                     Failure.of(
                             FailureKind.NETWORK,
-                            "%s hung up before the end of its answer.".formatted(service)));
+                            "%s closed the connection before the end of its response."
+                                    .formatted(service)));
         }
         String lower = value.toLowerCase(Locale.ROOT);
         boolean isTransient = lower.matches(".*(error|resource|abort|cancel|timeout|overload).*");
         return new AnswerEvent.Failed(
                 Failure.of(
                         isTransient ? FailureKind.OVERLOAD : FailureKind.BROKEN,
-                        "%s ended its answer with \"%s\", which is no success."
+                        "%s ended its response with the unsuccessful finish reason \"%s\"."
                                 .formatted(service, ErrorResponses.sanitize(value))));
     }
 }

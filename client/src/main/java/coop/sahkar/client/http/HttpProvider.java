@@ -132,7 +132,7 @@ final class HttpProvider implements Provider {
             listing.cancel(true);
             Thread.currentThread().interrupt();
             throw InferenceException.of(
-                    Failure.of(FailureKind.CANCELLED, "The asking thread was interrupted."));
+                    Failure.of(FailureKind.CANCELLED, "The calling thread was interrupted."));
         } finally {
             timeout.cancel(false);
         }
@@ -183,7 +183,7 @@ final class HttpProvider implements Provider {
                         .filter(n -> !n.isEmpty())
                         .toList();
         if (names.isEmpty() && !(list.value() instanceof List)) {
-            throw new MalformedResponseException("sent JSON that is no list of models");
+            throw new MalformedResponseException("sent JSON that is not a model list");
         }
         return names;
     }

@@ -37,7 +37,7 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
                         .filter(Json::isObject)
                         .orElseThrow(() ->
                                 new MalformedResponseException(
-                                        "sent an event that is no JSON object"));
+                                        "sent an event that is not a JSON object"));
         Json error = chunk.get("error");
         if (error.isPresent() || name.equals("error")) {
             Json errorJson = error.isPresent() ? error : chunk;
@@ -66,7 +66,7 @@ final class OpenAiResponseParser implements Dialect.ResponseParser {
         }
         Json choice = body.get("choices").get(0);
         if (!choice.isObject()) {
-            throw new MalformedResponseException("sent JSON without an answer in it");
+            throw new MalformedResponseException("sent JSON that contains no completion");
         }
         List<AnswerEvent> events = new ArrayList<>();
         emitStarted(body, events);

@@ -50,7 +50,7 @@ final class SseReader {
             } else if (line.startsWith("event:")) {
                 name = value(line, "event:");
             } else if (line.startsWith("{") || line.startsWith("<")) {
-                throw new MalformedResponseException("sent lines that are no server-sent events");
+                throw new MalformedResponseException("sent lines that are not server-sent events");
             }
         }
         // Some services leave out the blank line after the last event.

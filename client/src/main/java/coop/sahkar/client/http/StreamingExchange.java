@@ -97,7 +97,7 @@ final class StreamingExchange implements Answer {
         try {
             in.close();
         } catch (IOException e) {
-            LOG.log(System.Logger.Level.DEBUG, "a cancelled answer does not close", e);
+            LOG.log(System.Logger.Level.DEBUG, "failed to close a cancelled response", e);
         }
     }
 
@@ -117,7 +117,7 @@ final class StreamingExchange implements Answer {
             fail(
                     Failure.of(
                             FailureKind.NETWORK,
-                            "%s cannot be reached in time; check the address.".formatted(service),
+                            "The connection to %s timed out; check the address.".formatted(service),
                             e));
         } catch (IOException e) {
             fail(
@@ -166,7 +166,7 @@ final class StreamingExchange implements Answer {
             readStream(body);
         } else {
             throw new MalformedResponseException(
-                    "answered with %s, which is no answer; check the base URL"
+                    "responded with the unexpected content type %s; check the base URL"
                             .formatted(ErrorResponses.sanitize(type)));
         }
     }
@@ -192,11 +192,11 @@ final class StreamingExchange implements Answer {
         byte[] bytes = body.readNBytes(ResponseLimits.MAX_BODY_BYTES + 1);
         if (bytes.length > ResponseLimits.MAX_BODY_BYTES) {
             throw new MalformedResponseException(
-                    "sent more than %s bytes in one piece"
+                    "sent a response body of more than %s bytes"
                             .formatted(ResponseLimits.MAX_BODY_BYTES));
         }
         return Json.parse(new String(bytes, StandardCharsets.UTF_8))
-                .orElseThrow(() -> new MalformedResponseException("sent what is no JSON"));
+                .orElseThrow(() -> new MalformedResponseException("sent invalid JSON"));
     }
 
     private void putAll(List<AnswerEvent> batch) throws InterruptedException {

@@ -80,7 +80,7 @@ final class ToolCallAccumulator {
     private PartialCall startCall(int index) throws MalformedResponseException {
         if (calls.size() >= ResponseLimits.MAX_TOOL_CALLS) {
             throw new MalformedResponseException(
-                    "wants more than %s tools called".formatted(ResponseLimits.MAX_TOOL_CALLS));
+                    "requested more than %s tool calls".formatted(ResponseLimits.MAX_TOOL_CALLS));
         }
         PartialCall call = new PartialCall(index);
         calls.add(call);
@@ -104,7 +104,8 @@ final class ToolCallAccumulator {
     private static void append(PartialCall call, String arguments)
             throws MalformedResponseException {
         if (call.arguments.length() + arguments.length() > ResponseLimits.MAX_EVENT_CHARS) {
-            throw new MalformedResponseException("wants a tool called with too many arguments");
+            throw new MalformedResponseException(
+                    "requested a tool call whose arguments are too long");
         }
         call.arguments.append(arguments);
     }

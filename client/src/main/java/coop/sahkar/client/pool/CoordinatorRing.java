@@ -56,7 +56,7 @@ final class CoordinatorRing {
                     coordinators.add(channelFactory.apply(parsed));
                 }
             } catch (IllegalArgumentException e) {
-                LOG.log(System.Logger.Level.DEBUG, "an address that is none", e);
+                LOG.log(System.Logger.Level.DEBUG, "ignoring an invalid coordinator address", e);
             }
         }
     }
@@ -69,7 +69,7 @@ final class CoordinatorRing {
     static Failure unreachable(List<String> triedAddresses, Status status) {
         return Failure.of(
                 FailureKind.NETWORK,
-                "No coordinator answers at %s; check the address, that one is running (sahkar coordinator), and that its certificate is named if it speaks encrypted."
+                "No coordinator responds at %s; check the address, that one is running (sahkar coordinator), and that the CA certificate is specified if it uses TLS."
                         .formatted(String.join(", ", triedAddresses)),
                 status.asException());
     }

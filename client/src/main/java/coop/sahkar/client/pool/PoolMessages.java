@@ -200,16 +200,14 @@ final class PoolMessages {
             case NOT_FOUND -> Problem.of(Problem.Kind.MODEL_NOT_FOUND, description);
             case RESOURCE_EXHAUSTED -> Problem.of(Problem.Kind.OVERLOADED, description);
             case DEADLINE_EXCEEDED ->
-                    Problem.of(
-                            Problem.Kind.DEADLINE_EXCEEDED,
-                            "The time allowed for the answer has passed.");
+                    Problem.of(Problem.Kind.DEADLINE_EXCEEDED, "The request timed out.");
             case CANCELLED -> Problem.of(Problem.Kind.CANCELLED, "The generation was cancelled.");
             case UNAUTHENTICATED, PERMISSION_DENIED ->
                     Problem.of(Problem.Kind.UNAUTHORIZED, description);
             case UNIMPLEMENTED ->
                     Problem.of(
                             Problem.Kind.PROTOCOL,
-                            "%s is no coordinator of this version; check the address and the versions on both sides."
+                            "%s is not a compatible coordinator; check the address and the versions on both sides."
                                     .formatted(coordinator));
             case UNAVAILABLE ->
                     Problem.of(

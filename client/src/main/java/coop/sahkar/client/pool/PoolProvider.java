@@ -137,7 +137,7 @@ public final class PoolProvider implements Provider {
             Time time) {
         if (!key.matches("[!-~]*")) {
             throw new IllegalArgumentException(
-                    "an API key has letters, digits and signs, no blanks and no line ends");
+                    "an API key must be printable ASCII, without spaces or line breaks");
         }
         if (addresses.isEmpty()) {
             throw new IllegalArgumentException("name at least one coordinator");

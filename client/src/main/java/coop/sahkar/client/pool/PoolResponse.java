@@ -161,7 +161,7 @@ final class PoolResponse implements Answer {
                 status.isOk()
                         ? Problem.of(
                                 Problem.Kind.PROTOCOL,
-                                "The coordinator at %s ended the answer without saying how."
+                                "The coordinator at %s ended the response without a final event."
                                         .formatted(address))
                         : PoolMessages.problem(status, address);
         return new AnswerEvent.Failed(PoolMessages.failure(problem));

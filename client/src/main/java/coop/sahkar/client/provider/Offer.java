@@ -21,7 +21,7 @@ public record Offer(
         features = Set.copyOf(features);
         if (model.isBlank() || contextTokens < 0) {
             throw new IllegalArgumentException(
-                    "an offer needs a model's name, and a context of 0 or more");
+                    "an offer needs a model name and a non-negative context length");
         }
     }
 

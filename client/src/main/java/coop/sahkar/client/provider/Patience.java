@@ -20,7 +20,7 @@ public record Patience(Duration connect, Duration first, Duration silence) {
 
     public Patience {
         if (isNotPositive(connect) || isNotPositive(first) || isNotPositive(silence)) {
-            throw new IllegalArgumentException("patience must be positive");
+            throw new IllegalArgumentException("timeouts must be positive");
         }
     }
 

@@ -68,7 +68,8 @@ public record Policy(
                 || backoff.isZero()
                 || backoff.isNegative()
                 || waitAtMost.isNegative()) {
-            throw new IllegalArgumentException("a policy asks at least once and waits forwards");
+            throw new IllegalArgumentException(
+                    "a policy needs at least one attempt, a positive backoff, and non-negative retries and waiting time");
         }
     }
 

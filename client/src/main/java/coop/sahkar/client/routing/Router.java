@@ -165,9 +165,9 @@ public final class Router {
         long withinLimitsMillis = withinLimitsAt(candidate, need, standings, nowMillis);
         if (withinLimitsMillis == SlidingWindow.NEVER) {
             return new Availability(
-                    candidate, withinLimitsMillis, 0, "allows less than this request needs");
+                    candidate, withinLimitsMillis, 0, "has limits that this request alone exceeds");
         }
-        String reason = withinLimitsMillis > nowMillis ? "is at the limit that was set for it" : "";
+        String reason = withinLimitsMillis > nowMillis ? "is at its configured limit" : "";
         Standing standing = standings.of(candidate.pair());
         Optional<Miss> lastFailure = history.last(candidate.pair());
         if (lastFailure.isPresent()) {
@@ -189,7 +189,8 @@ public final class Router {
         }
         FailureKind cooldownCause = standing.cooldownCause();
         String cooldownReason =
-                "rests after " + (cooldownCause == null ? "a failure" : label(cooldownCause));
+                "is in cooldown after "
+                        + (cooldownCause == null ? "a failure" : label(cooldownCause));
         return standing.statedByProvider()
                 ? new Availability(
                         candidate,
@@ -220,24 +221,24 @@ public final class Router {
             Candidate candidate, Need need, Course history, Policy policy) {
         Offer offer = candidate.offer();
         if (candidate.profile().dataUse() != DataUse.NO_TRAINING && !policy.mayTrain()) {
-            return "may train on what it is sent, which the caller has not allowed";
+            return "may train on request data, which the policy does not allow";
         }
         SortedSet<Feature> missingFeatures = new TreeSet<>(need.features());
         missingFeatures.removeAll(offer.features());
         if (!missingFeatures.isEmpty()) {
-            return "does not offer " + label(missingFeatures.first());
+            return "does not support " + label(missingFeatures.first());
         }
         SortedSet<String> unsupported = new TreeSet<>(need.parameters());
         unsupported.removeAll(candidate.profile().parameters());
         if (!unsupported.isEmpty()) {
-            return "does not take " + String.join(", ", unsupported);
+            return "does not accept " + String.join(", ", unsupported);
         }
         int context = offer.contextTokens();
         if (context > 0 && need.minContextTokens() > context) {
-            return "has a context of %s tokens, too short for this".formatted(context);
+            return "has a context of %s tokens, too short for this request".formatted(context);
         }
         if (context > 0 && context <= history.longestExceededContext()) {
-            return "has no longer context than the one that was too short";
+            return "has a context no longer than one that was already exceeded";
         }
         return noRetryReason(candidate, need, history, policy);
     }
@@ -253,7 +254,7 @@ public final class Router {
         boolean canContinue =
                 need.features().contains(Feature.PROMPT)
                         || candidate.offer().features().contains(Feature.CONTINUATION);
-        return history.delivered() && !canContinue ? "cannot go on with a begun answer" : "";
+        return history.delivered() && !canContinue ? "cannot continue a partial response" : "";
     }
 
     private static Comparator<Availability> preferenceOrder(

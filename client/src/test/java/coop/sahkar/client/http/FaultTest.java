@@ -91,7 +91,7 @@ class FaultTest {
                 fault("refuses the key", FakeService.refusing(401, "{}"), FailureKind.AUTH, 1),
                 fault("forbids", FakeService.refusing(403, "no"), FailureKind.AUTH, 1),
                 fault("lacks the model", FakeService.refusing(404, "{}"), FailureKind.NOT_FOUND, 1),
-                fault("wants money", FakeService.refusing(402, ""), FailureKind.QUOTA, 1),
+                fault("requires payment", FakeService.refusing(402, ""), FailureKind.QUOTA, 1),
                 fault("quota", FakeService.refusing(429, spent), FailureKind.QUOTA, 1),
                 fault(
                         "limits",
@@ -121,7 +121,7 @@ class FaultTest {
                         FailureKind.BROKEN,
                         1),
                 fault(
-                        "sends JSON that is no answer",
+                        "sends JSON without a completion",
                         x -> x.head(200, "application/json").send("{\"ok\":true}"),
                         FailureKind.BROKEN,
                         1),
@@ -279,7 +279,7 @@ class FaultTest {
                 assertThat(failure.retryAfter()).contains(Duration.ofHours(1));
             }
             assertThat(clock.elapsed()).isZero();
-            assertThat(only.asked).as("a second request does not even ask").hasSize(1);
+            assertThat(only.asked).as("the second request is not sent").hasSize(1);
         }
     }
 
@@ -381,7 +381,7 @@ class FaultTest {
                                 provider("b", second, Continuation.NONE))) {
             InferenceException failure =
                     catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
-            assertThat(failure).message().contains("b cannot go on with a begun answer");
+            assertThat(failure).message().contains("b cannot continue a partial response");
             assertThat(second.asked).isEmpty();
         }
     }

@@ -110,7 +110,7 @@ class ServicesTest {
                         client(OpenAiProvider.at(service.url()).time(TIME).build())) {
             assertThatThrownBy(() -> client.complete(request))
                     .isInstanceOf(InferenceException.InvalidRequest.class)
-                    .hasMessageContaining("does not take min_p, top_k");
+                    .hasMessageContaining("does not accept min_p, top_k");
             assertThat(service.asked).isEmpty();
         }
     }

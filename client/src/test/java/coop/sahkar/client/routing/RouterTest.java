@@ -269,9 +269,9 @@ class RouterTest {
         need = new Need("m", Set.of(Feature.CHAT), new TreeSet<>(), 100, 0);
         assertThat(next()).isEqualTo("ask b");
         need = new Need("m", Set.of(Feature.TOOLS), new TreeSet<>(), 1, 0);
-        assertThat(reason("b")).isEqualTo("does not offer tools");
+        assertThat(reason("b")).isEqualTo("does not support tools");
         need = new Need("m", Set.of(), new TreeSet<>(Set.of("seed", "top_k")), 1, 0);
-        assertThat(reason("a")).isEqualTo("does not take top_k");
+        assertThat(reason("a")).isEqualTo("does not accept top_k");
     }
 
     @Test
@@ -350,7 +350,7 @@ class RouterTest {
         standings = standings.ended(candidate("a"), need, 100, 20, now, now + 10);
         assertThat(next()).isEqualTo("ask a");
         need = new Need("m", Set.of(), new TreeSet<>(), 900, 500);
-        assertThat(reason("a")).contains("allows less");
+        assertThat(reason("a")).contains("has limits that this request alone exceeds");
     }
 
     @Test

@@ -108,7 +108,7 @@ public final class AccountService extends AdminServiceBase {
                 && !(isOwn && caller.canManageOwnKeys() && role.isEmpty() && tier.isEmpty())) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Only an operator makes keys for others, or changes roles and tiers; %s."
+                    "Only an operator creates keys for others, or changes roles and tiers; %s."
                             .formatted(describeCaller(caller)));
         }
         if (label.length() > ApiKey.MAX_LABEL_CHARS || !label.matches("\\P{Cntrl}*")) {
@@ -155,7 +155,8 @@ public final class AccountService extends AdminServiceBase {
     private Account ensureAccount(Caller caller, String name, Optional<Role> role, String tier) {
         Account callerAccount = accounts().accounts().get(caller.account());
         if (name.isEmpty() && callerAccount == null) {
-            throw new RefusedException(Reason.INVALID, "Say whose key it will be: --account NAME.");
+            throw new RefusedException(
+                    Reason.INVALID, "Specify the account for the key: --account NAME.");
         }
         String accountName = name.isEmpty() && callerAccount != null ? callerAccount.name() : name;
         boolean isNew = accounts().findByName(accountName).isEmpty();
@@ -199,7 +200,7 @@ public final class AccountService extends AdminServiceBase {
         if (!caller.isOperator() && !caller.canManageOwnKeys()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Keys are listed for those who may make them; %s."
+                    "Only callers who may create keys can list them; %s."
                             .formatted(describeCaller(caller)));
         }
         AccountRegistry accounts = log.latest().accounts();
@@ -220,7 +221,8 @@ public final class AccountService extends AdminServiceBase {
         if (!caller.isOperator() && !(isOwn && caller.canManageOwnKeys())) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Only an operator ends keys of others; %s.".formatted(describeCaller(caller)));
+                    "Only an operator revokes other accounts' keys; %s."
+                            .formatted(describeCaller(caller)));
         }
         propose(new RevokeKey(keyId, unixMillis.getAsLong()));
         // The key may already have been evicted from its account's bounded list of revoked keys.
@@ -278,7 +280,7 @@ public final class AccountService extends AdminServiceBase {
         if (!expected.isEmpty()) {
             throw new RefusedException(
                     Reason.INVALID,
-                    "Not every coordinator of the pool knows conditions; give them this release first, and wait a moment.");
+                    "Not every coordinator of the pool supports conditional changes; upgrade them to this release first, and wait a moment.");
         }
         PolicySettings before = policy();
         PolicySettings after = before;
@@ -324,7 +326,7 @@ public final class AccountService extends AdminServiceBase {
      * @return the updated target model
      */
     public ModelRecord setDraftModel(Caller caller, String name, String draft) {
-        requireOperator(caller, "says which model guesses for another");
+        requireOperator(caller, "sets a draft model");
         requireFeatureLevel(FeatureLevel.DRAFT_MODELS);
         ModelRecord model = resolveModel(name);
         String draftId = draft.isEmpty() ? "" : resolveModel(draft).id();
@@ -349,7 +351,7 @@ public final class AccountService extends AdminServiceBase {
         if (log.state().cluster().level() < FeatureLevel.NOTICES) {
             throw new RefusedException(
                     Reason.INVALID,
-                    "Not every coordinator of the pool knows how to withdraw a model with notice; give them this release first, and wait a moment.");
+                    "Not every coordinator of the pool supports withdrawing a model with notice; upgrade them to this release first, and wait a moment.");
         }
         ModelRecord model = resolveModel(name);
         propose(new ScheduleWithdrawal(model.id(), nowMillis, withdrawAtMillis));

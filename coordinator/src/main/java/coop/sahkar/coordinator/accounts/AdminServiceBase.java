@@ -29,7 +29,7 @@ abstract sealed class AdminServiceBase permits AccountService, AssemblyService {
         if (log.state().cluster().level() < level) {
             throw new AccountService.RefusedException(
                     AccountService.Reason.INVALID,
-                    "Not every coordinator of the pool knows this yet; give them this release first, and wait a moment.");
+                    "Not every coordinator of the pool supports this yet; upgrade them to this release first, and wait a moment.");
         }
     }
 
@@ -37,7 +37,7 @@ abstract sealed class AdminServiceBase permits AccountService, AssemblyService {
     static String describeCaller(Caller caller) {
         return caller.authenticated()
                 ? "%s has the role %s".formatted(caller.name(), caller.role().label())
-                : "no key was shown";
+                : "no API key was sent";
     }
 
     /** Blocks until the command is applied; throws if the state machine refuses it. */

@@ -113,7 +113,7 @@ public final class ApiKeyAuthenticator {
         return new Result.Refused(
                 new Problem(
                         Problem.Kind.NOT_LEADER,
-                        "This coordinator has not reached a majority of the others for %d s and cannot know who may ask; ask another one."
+                        "This coordinator has not reached a majority of the others for %d s and cannot authenticate requests; use another coordinator."
                                 .formatted(MAX_STALENESS_MILLIS / 1_000),
                         "",
                         RETRY_AFTER_MILLIS));
@@ -142,7 +142,7 @@ public final class ApiKeyAuthenticator {
         try {
             return InetAddress.getByAddress(bytes).getHostAddress();
         } catch (UnknownHostException e) {
-            throw new IllegalStateException("an address keeps its length", e);
+            throw new IllegalStateException("masking cannot change an address's length", e);
         }
     }
 }

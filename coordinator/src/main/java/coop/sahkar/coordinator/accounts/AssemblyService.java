@@ -69,7 +69,7 @@ public final class AssemblyService extends AdminServiceBase {
         if (online) {
             throw new RefusedException(
                     Reason.INVALID,
-                    "Worker %s is here; end it first ('sahkar drain' on its machine), or keep it out with 'sahkar workers exclude %s'."
+                    "Worker %s is online; stop it first ('sahkar drain' on its machine), or exclude it with 'sahkar workers exclude %s'."
                             .formatted(workerId, workerId));
         }
         for (int i = 1; !log.state().placement().of(workerId).isEmpty(); i++) {
@@ -93,7 +93,7 @@ public final class AssemblyService extends AdminServiceBase {
         if (!caller.isOperator()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Only an operator excludes workers or lets them in again; %s."
+                    "Only an operator excludes or readmits workers; %s."
                             .formatted(describeCaller(caller)));
         }
         requireFeatureLevel(FeatureLevel.AUDITS);
@@ -141,7 +141,7 @@ public final class AssemblyService extends AdminServiceBase {
         if (!caller.canManageOwnKeys()) {
             throw new RefusedException(
                     Reason.FORBIDDEN,
-                    "Members vote, each with a key of their own (SAHKAR_API_KEY); %s."
+                    "Only members can vote, each with their own key (SAHKAR_API_KEY); %s."
                             .formatted(describeCaller(caller)));
         }
     }

@@ -16,7 +16,7 @@ public final class AuditCounts {
             case TrialResult.OthersSuspected(var others) -> {
                 inconclusive.incrementAndGet();
                 lastInconclusiveReason =
-                        "%s gave another answer than two chains that agreed"
+                        "the output of %s differed from that of two routes that agreed"
                                 .formatted(String.join(", ", others));
             }
             case TrialResult.Inconclusive(var reason) -> {

@@ -87,9 +87,9 @@ public final class AuditLoop implements AutoCloseable {
         } catch (InterruptedException closing) {
             Thread.currentThread().interrupt();
         } catch (LogUnavailableException unavailable) {
-            LOG.debug("a worker is excluded later", unavailable);
+            LOG.debug("log unavailable; the worker's exclusion is postponed", unavailable);
         } catch (RuntimeException bug) {
-            LOG.error("an audit failed; the next one comes in its time", bug);
+            LOG.error("an audit failed; the next one runs as scheduled", bug);
         }
     }
 

@@ -39,8 +39,9 @@ final class AuditTrial {
         return switch (probes.run(probe, Set.of(), List.of(subject))) {
             case Completed withSubject when withSubject.workers().contains(subject) ->
                     runSecondRoute(withSubject);
-            case Completed _ -> new TrialResult.Inconclusive("no chain with it has room");
-            case NoRoute() -> new TrialResult.Inconclusive("the model is not whole");
+            case Completed _ ->
+                    new TrialResult.Inconclusive("no route through it has free capacity");
+            case NoRoute() -> new TrialResult.Inconclusive("the model is incomplete");
             case Failed(var reason) -> new TrialResult.Inconclusive(reason);
         };
     }
@@ -51,7 +52,7 @@ final class AuditTrial {
                     when withoutSubject.tokens().equals(withSubject.tokens()) ->
                     new TrialResult.Agreed();
             case Completed withoutSubject -> runTieBreaker(withSubject, withoutSubject);
-            case NoRoute() -> new TrialResult.Inconclusive("nobody else holds its blocks");
+            case NoRoute() -> new TrialResult.Inconclusive("no other worker holds its layers");
             case Failed(var reason) -> new TrialResult.Inconclusive(reason);
         };
     }
@@ -67,10 +68,11 @@ final class AuditTrial {
                     confirm(tieBreaker, withSubject.workers(), avoid);
             case Completed tieBreaker when tieBreaker.tokens().equals(withSubject.tokens()) ->
                     new TrialResult.OthersSuspected(replacements);
-            case Completed _ -> new TrialResult.Inconclusive("three chains gave three answers");
+            case Completed _ ->
+                    new TrialResult.Inconclusive("three routes produced three different outputs");
             case NoRoute() ->
                     new TrialResult.Inconclusive(
-                            "it and %s disagree, and nobody else holds those blocks"
+                            "it and %s disagree, and no other worker holds those layers"
                                     .formatted(String.join(", ", replacements)));
             case Failed(var reason) -> new TrialResult.Inconclusive(reason);
         };
@@ -88,7 +90,8 @@ final class AuditTrial {
             ProbeResult result = probes.run(probe, excluded, shared);
             if (!(result instanceof Completed completed
                     && completed.tokens().equals(tieBreaker.tokens()))) {
-                return new TrialResult.Inconclusive("chains without it do not always say the same");
+                return new TrialResult.Inconclusive(
+                        "the routes without it do not agree consistently");
             }
         }
         return new TrialResult.Outvoted();

@@ -80,7 +80,7 @@ final class Auditor {
             List<String> models = auditableModels(state, serving, worker);
             if (models.isEmpty()) {
                 suspicions.record(
-                        worker, new TrialResult.Inconclusive("nobody else holds its blocks"));
+                        worker, new TrialResult.Inconclusive("no other worker holds its layers"));
             } else {
                 audit(state, worker, models.get(random.nextInt(models.size())));
                 return;
@@ -118,12 +118,12 @@ final class Auditor {
 
     private void exclude(PoolState state, String worker, Score score) {
         String reason =
-                "in %d of %d trials it gave other answers than two chains of workers that agreed; its memory, processor or graphics card may be faulty"
+                "in %d of %d trials its output differed from that of two routes that agreed; its memory, CPU or GPU may be faulty"
                         .formatted(score.failedTrials(), score.conclusiveTrials());
         int excluded = state.members().excluded().size();
         if (excluded > 0 && (excluded + 1) * WORKERS_PER_EXCLUSION > state.workers().size()) {
             LOG.warn(
-                    "{} computes wrongly ({}), but {} workers are excluded already: look into it, and exclude it with 'sahkar workers exclude'",
+                    "{} computes wrong results ({}), but {} workers are already excluded: investigate, and exclude it with 'sahkar workers exclude'",
                     worker,
                     reason,
                     excluded);

@@ -90,7 +90,7 @@ public final class ClusterClient {
                 if (i == MAX_ATTEMPTS || !isTimeout(e)) {
                     throw e;
                 }
-                LOG.info("{} has not answered yet, and is asked again", gateway);
+                LOG.info("{} has not responded yet; retrying", gateway);
             }
         }
     }
@@ -111,9 +111,9 @@ public final class ClusterClient {
         } catch (StatusRuntimeException e) {
             throw new CoordinatorException(
                     e.getStatus().getCode() == Status.Code.UNAVAILABLE
-                            ? "no coordinator answers at %s: name the gateway of one that is a member, and join its co-operative first if it has one"
+                            ? "no coordinator responds at %s: specify the gateway of a pool member, and join its co-operative first if it has one"
                                     .formatted(gateway)
-                            : "the coordinator at %s does not take this one in: %s"
+                            : "the coordinator at %s rejected this coordinator: %s"
                                     .formatted(gateway, SpokenStatus.of(e.getStatus())),
                     e);
         } finally {

@@ -99,9 +99,9 @@ public final class ClusterMonitor implements AutoCloseable {
                 }
             }
         } catch (LogUnavailableException e) {
-            LOG.debug("the coordinators cannot be looked after now", e);
+            LOG.debug("log unavailable; cannot update the coordinator records now", e);
         } catch (RuntimeException e) {
-            LOG.error("looking after the coordinators failed and will be tried again", e);
+            LOG.error("updating the coordinator records failed and will be retried", e);
         }
     }
 

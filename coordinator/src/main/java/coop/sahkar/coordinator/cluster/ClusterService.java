@@ -87,10 +87,11 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
                 return new RaftNode.Address(request.getId(), host, port);
             }
         } catch (NumberFormatException e) {
-            LOG.debug("a port that is none", e);
+            LOG.debug("invalid port in a join request", e);
         }
         throw failure(
-                Status.INVALID_ARGUMENT, "who joins needs an id and where its log is reached");
+                Status.INVALID_ARGUMENT,
+                "a join request needs a valid id and a Raft address (host:port)");
     }
 
     @Override
@@ -194,7 +195,7 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
             out.onError(failure(Status.FAILED_PRECONDITION, String.valueOf(e.getMessage())));
         } catch (RuntimeException e) {
             LOG.error("a call to Cluster failed", e);
-            out.onError(failure(Status.INTERNAL, "a fault of the coordinator; its log says more"));
+            out.onError(failure(Status.INTERNAL, "internal error in the coordinator; see its log"));
         }
     }
 

@@ -50,7 +50,7 @@ public final class LeaderTransferMonitor implements AutoCloseable {
         int registered = log.state().workers().size();
         policy.tick(attachedWorkers.getAsInt(), registered, this::workersByCoordinator)
                 .ifPresent(better -> {
-                    LOG.info("hands the lead to {}, which more workers reach", better);
+                    LOG.info("transferring leadership to {}, which more workers can reach", better);
                     log.members().transferLeadership(better);
                 });
     }
@@ -68,7 +68,7 @@ public final class LeaderTransferMonitor implements AutoCloseable {
         try {
             workers.put(other, new ClusterClient(gateway, transport, time).group().getWorkers());
         } catch (CoordinatorException unreachable) {
-            LOG.debug("{} does not say how many workers it has", other, unreachable);
+            LOG.debug("cannot query the worker count of {}", other, unreachable);
         }
     }
 

@@ -55,7 +55,7 @@ public final class RemovalMonitor implements AutoCloseable {
                 queryAll();
             }
         } catch (InterruptedException e) {
-            LOG.debug("nobody needs to know any more", e);
+            LOG.debug("removal monitor stopped", e);
         }
     }
 
@@ -82,7 +82,7 @@ public final class RemovalMonitor implements AutoCloseable {
                                 .formatted(id, gateway));
             }
         } catch (CoordinatorException unreachable) {
-            LOG.debug("{} does not say who is a coordinator", gateway, unreachable);
+            LOG.debug("cannot query the members from {}", gateway, unreachable);
         }
     }
 

@@ -53,7 +53,7 @@ final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
                         current.onChunk(this, chunk.getData());
                     }
                 }
-                case CHUNK_NOT_SET -> require(false, "A piece of a relayed connection is empty.");
+                case CHUNK_NOT_SET -> require(false, "A chunk of a relayed connection is empty.");
             }
         } catch (StatusRuntimeException refused) {
             refuse(current, refused);
@@ -61,14 +61,14 @@ final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
     }
 
     private void onDial(@Nullable Tunnel current, RelayDial dial) {
-        require(current == null, "A relayed connection is dialled once.");
+        require(current == null, "A relayed connection can be dialed only once.");
         check(service.authenticate(dial.getWorkerId(), dial.getToken()));
         check(service.authorize(dial));
         check(service.relay().connect(dial.getTargetId(), this));
     }
 
     private void onAnswer(@Nullable Tunnel current, RelayAnswer answer) {
-        require(current == null, "A relayed call is taken once.");
+        require(current == null, "A relayed call can be answered only once.");
         check(service.authenticate(answer.getWorkerId(), answer.getToken()));
         check(service.relay().acceptCall(answer.getWorkerId(), answer.getCall(), this));
     }
@@ -166,7 +166,7 @@ final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
         try {
             action.run();
         } catch (RuntimeException e) {
-            LOG.debug("one end of a relayed connection is gone", e);
+            LOG.debug("one end of a relayed connection is closed", e);
         }
     }
 }

@@ -38,14 +38,14 @@ final class LatencyAdapter {
     static SortedMap<String, Integer> fromWire(PeerLatencies latencies) {
         if (latencies.getPeersCount() > Limits.MAX_MEASURED_PEERS) {
             throw new IllegalArgumentException(
-                    "a worker lists latencies to %d peers; at most %d are taken"
+                    "a worker reports latencies to %d peers; at most %d are allowed"
                             .formatted(latencies.getPeersCount(), Limits.MAX_MEASURED_PEERS));
         }
         SortedMap<String, Integer> micros = new TreeMap<>();
         for (PeerLatency peer : latencies.getPeersList()) {
             if (peer.getWorkerId().length() > Limits.MAX_WORKER_ID) {
                 throw new IllegalArgumentException(
-                        "a worker lists a latency to a worker whose name is longer than any");
+                        "a worker reports a latency to a peer whose id is too long");
             }
             int latency = peer.getMicros();
             micros.put(peer.getWorkerId(), latency < 0 ? Integer.MAX_VALUE : latency);

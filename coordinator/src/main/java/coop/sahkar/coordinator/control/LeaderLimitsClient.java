@@ -87,7 +87,7 @@ final class LeaderLimitsClient implements PoolAccountLimiter.LeaderClient, AutoC
             CompletableFuture<Optional<LimitDecision>> result) {
         if (!remaining.hasNext()) {
             backoffUntilMillis = time.monotonicMillis() + BACKOFF_MILLIS;
-            LOG.debug("no leader answers: limits are counted here for the time being");
+            LOG.debug("no leader responds; counting rate limits locally for now");
             result.complete(Optional.empty());
             return;
         }
@@ -114,7 +114,7 @@ final class LeaderLimitsClient implements PoolAccountLimiter.LeaderClient, AutoC
                             LimitsAdapter.toWire(settlement, passes.current()),
                             new UnaryObserver<SettleReply>(reply -> {
                                 if (reply.isEmpty()) {
-                                    LOG.debug("the leader heard of no settlement");
+                                    LOG.debug("failed to send a settlement to the leader");
                                 }
                             }));
         }

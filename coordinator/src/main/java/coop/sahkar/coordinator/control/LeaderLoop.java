@@ -45,7 +45,7 @@ public final class LeaderLoop implements AutoCloseable {
                 task.run();
             }
         } catch (LogUnavailableException unavailable) {
-            LOG.debug("{}: later", name, unavailable);
+            LOG.debug("{}: log unavailable, will retry", name, unavailable);
         } catch (RuntimeException bug) {
             LOG.error("{}: failed and will be tried again", name, bug);
         }

@@ -26,7 +26,7 @@ public final class LedgerService extends LedgerGrpc.LedgerImplBase {
         if (!request.getAccount().isEmpty() && !AccountName.isValid(request.getAccount())) {
             out.onError(
                     Status.INVALID_ARGUMENT
-                            .withDescription("no account of the ledger can be called so")
+                            .withDescription("invalid ledger account name")
                             .asRuntimeException());
             return;
         }

@@ -105,7 +105,8 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         try {
             return Manifest.parseFrom(model.manifest().encoded().bytes());
         } catch (com.google.protobuf.InvalidProtocolBufferException e) {
-            throw new IllegalStateException("a manifest in the state was read before", e);
+            throw new IllegalStateException(
+                    "a manifest in the replicated state cannot be parsed", e);
         }
     }
 
@@ -145,7 +146,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
             return;
         } catch (RuntimeException e) {
             LOG.error("a call to Models failed", e);
-            out.onError(failure(Status.INTERNAL, "a fault of the coordinator; its log says more"));
+            out.onError(failure(Status.INTERNAL, "internal error in the coordinator; see its log"));
             return;
         }
         out.onNext(reply);

@@ -107,10 +107,10 @@ final class ReachabilityProber {
                             .getWorkerId();
             return reportedId.equals(workerId)
                     ? Optional.empty()
-                    : Optional.of("another worker answers at " + endpoint);
+                    : Optional.of("another worker responds at " + endpoint);
         } catch (StatusRuntimeException e) {
             String reason = SpokenStatus.of(e.getStatus());
-            return Optional.of("nobody answers at %s (%s)".formatted(endpoint, reason));
+            return Optional.of("no response at %s (%s)".formatted(endpoint, reason));
         } finally {
             channel.shutdownNow();
         }

@@ -155,7 +155,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
                 try {
                     action.run();
                 } catch (RuntimeException e) {
-                    LOG.debug("a relayed worker is gone", e);
+                    LOG.debug("a relayed worker has disconnected", e);
                 }
             }
         }

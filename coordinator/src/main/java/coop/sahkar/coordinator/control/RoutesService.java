@@ -62,7 +62,7 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
             return refused(
                     Problem.inField(
                             "lost_workers",
-                            "%d lost workers are named; at most %d may be."
+                            "The request lists %d lost workers; at most %d are allowed."
                                     .formatted(request.getLostWorkersCount(), Limits.MAX_STAGES)));
         }
         if (repairLog.isSuperseded(current.session(), current.epoch() + 1)) {
@@ -73,7 +73,7 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
         }
         Set<String> lost = new TreeSet<>(request.getLostWorkersList());
         Problem cause = Wire.fromWire(request.getWhy());
-        LOG.info("session {}: a route without {} ({})", current.session(), lost, cause.kind());
+        LOG.info("session {}: rerouting without {} ({})", current.session(), lost, cause.kind());
         int epoch = current.epoch() + 1;
         repairLog.onStarted(
                 current.session(), current.modelId(), epoch, List.copyOf(lost), cause.message());

@@ -57,8 +57,8 @@ public final class TicketSigner implements TicketSealer {
             return read(file);
         } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
             throw new CoordinatorException(
-                    ("the ticket key %s cannot be used (%s); put back a copy of it, or "
-                                    + "remove it to have a new one made")
+                    ("the ticket key %s cannot be used (%s); restore a copy of it, or "
+                                    + "remove it to generate a new one")
                             .formatted(file, e.getMessage()),
                     e);
         }
@@ -77,7 +77,7 @@ public final class TicketSigner implements TicketSealer {
             signature.update(content);
             return signature.sign();
         } catch (GeneralSecurityException e) {
-            throw new IllegalStateException("an Ed25519 key signs", e);
+            throw new IllegalStateException("Ed25519 signing failed", e);
         }
     }
 
@@ -102,12 +102,12 @@ public final class TicketSigner implements TicketSealer {
 
     private static TicketSigner read(Path file) throws IOException, GeneralSecurityException {
         if (Files.size(file) > MAX_KEY_FILE_BYTES) {
-            throw new IllegalArgumentException("it is no key file");
+            throw new IllegalArgumentException("it is not a key file");
         }
         ByteBuffer content = ByteBuffer.wrap(Files.readAllBytes(file));
         int length = content.remaining() < Integer.BYTES ? -1 : content.getInt();
         if (length <= 0 || length >= content.remaining()) {
-            throw new IllegalArgumentException("it is no key file");
+            throw new IllegalArgumentException("it is not a key file");
         }
         byte[] privateBytes = new byte[length];
         content.get(privateBytes);

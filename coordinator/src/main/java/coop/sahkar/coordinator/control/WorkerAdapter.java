@@ -69,7 +69,7 @@ final class WorkerAdapter {
     static List<ShardStatus> shards(WorkerReport report) {
         if (report.getShardsCount() > MAX_SHARDS) {
             throw new IllegalArgumentException(
-                    "a report lists %d shards; at most %d are taken"
+                    "a report lists %d shards; at most %d are allowed"
                             .formatted(report.getShardsCount(), MAX_SHARDS));
         }
         List<ShardStatus> shards = new ArrayList<>(report.getShardsCount());
@@ -95,7 +95,7 @@ final class WorkerAdapter {
     static List<HeldShard> heldShards(WorkerReport report) {
         if (report.getHeldCount() > Limits.MAX_HELD_SHARDS) {
             throw new IllegalArgumentException(
-                    "a report lists %d shards on a disk; at most %d are taken"
+                    "a report lists %d shards on disk; at most %d are allowed"
                             .formatted(report.getHeldCount(), Limits.MAX_HELD_SHARDS));
         }
         List<HeldShard> held = new ArrayList<>(report.getHeldCount());
@@ -108,7 +108,7 @@ final class WorkerAdapter {
 
     private static void checkModelId(String modelId) {
         if (modelId.length() > MAX_MODEL_ID_LENGTH) {
-            throw new IllegalArgumentException("a report names a model longer than any id");
+            throw new IllegalArgumentException("a report has a model id that is too long");
         }
     }
 

@@ -102,7 +102,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         WorkerRecord worker;
         synchronized (this) {
             if (phase != Phase.OPENED) {
-                throw new IllegalArgumentException("a worker said hello twice on one stream");
+                throw new IllegalArgumentException("a worker sent hello twice on one stream");
             }
             Optional<Problem> versionProblem =
                     ProtocolVersions.check(hello.getProtocol(), "worker " + truncatedId(hello));
@@ -114,7 +114,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                 refuse(
                         Problem.of(
                                 Problem.Kind.UNAUTHORIZED,
-                                "worker %s showed the certificate of %s"
+                                "worker %s presented the certificate of %s"
                                         .formatted(truncatedId(hello), peerName)));
                 return;
             }
@@ -180,7 +180,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private void initReachability() {
         switch (relayMode) {
             case RELAY_WISH_AUTO -> leases().setProbedReach(workerId, lease, Reach.TESTING);
-            case RELAY_WISH_ALWAYS -> updateReachability(Optional.of("it asked to be relayed to"));
+            case RELAY_WISH_ALWAYS ->
+                    updateReachability(Optional.of("it is configured to always use the relay"));
             case RELAY_WISH_NEVER, RELAY_WISH_UNSPECIFIED, UNRECOGNIZED -> {}
         }
     }
@@ -308,7 +309,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             try {
                 out.onCompleted();
             } catch (RuntimeException e) {
-                LOG.debug("the stream of worker {} was gone already", workerId, e);
+                LOG.debug("the stream of worker {} was already closed", workerId, e);
             }
         }
     }
@@ -340,7 +341,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         try {
             out.onNext(message);
         } catch (RuntimeException e) {
-            LOG.debug("the stream of worker {} is gone", workerId, e);
+            LOG.debug("the stream of worker {} is closed", workerId, e);
         }
     }
 

@@ -190,7 +190,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                     sender.schedule(
                             this::requestSend, FirstAssignment.DELAY_MILLIS, TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
-            LOG.debug("no assignments are sent any more: the coordinator is closing");
+            LOG.debug("not sending assignments: the coordinator is shutting down");
         }
     }
 
@@ -222,7 +222,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             try {
                 sender.execute(this::sendAll);
             } catch (RejectedExecutionException e) {
-                LOG.debug("no assignments are sent any more: the coordinator is closing");
+                LOG.debug("not sending assignments: the coordinator is shutting down");
             }
         }
     }
@@ -266,7 +266,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private static Problem exclusionProblem(Exclusion exclusion) {
         return Problem.of(
                 Problem.Kind.UNAUTHORIZED,
-                "this pool has excluded %s: %s. Once that is mended, an operator lets it in again with 'sahkar workers readmit %s'"
+                "this pool has excluded %s: %s. Once that is fixed, an operator can readmit it with 'sahkar workers readmit %s'"
                         .formatted(exclusion.workerId(), exclusion.reason(), exclusion.workerId()));
     }
 

@@ -151,7 +151,8 @@ final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                     if (request.getSettingsCount() > MAX_SETTINGS
                             || request.getExpectedCount() > MAX_SETTINGS) {
                         throw new IllegalArgumentException(
-                                "At most %d settings are changed at once.".formatted(MAX_SETTINGS));
+                                "At most %d settings can be changed at once."
+                                        .formatted(MAX_SETTINGS));
                     }
                     return policy(
                             accessControl

@@ -141,7 +141,7 @@ final class AdmissionQueue<T> {
     void markServed(Waiter<T> waiter, long nowMillis) {
         @Nullable AccountQueue<T> queue = byAccount.get(waiter.account());
         if (queue == null || !queue.waiters.remove(waiter)) {
-            throw new IllegalStateException("somebody was served who does not wait");
+            throw new IllegalStateException("the served request is not in the queue");
         }
         size--;
         globalPass = Math.max(globalPass, queue.pass);

@@ -19,7 +19,7 @@ final class AnthropicInput {
     private static final String BILLING_PREFIX = "x-anthropic-billing-header:";
 
     private static final String NOT_TEXT =
-            "must be text, tool_use or tool_result; the models here read nothing else.";
+            "must be text, tool_use or tool_result; the models here accept only text.";
 
     private final ArrayNode chat;
     private final HistoryRepairs repairs;

@@ -103,7 +103,7 @@ final class AnthropicRequests {
         }
         if (!stops.isArray()) {
             throw new InvalidRequestException(
-                    "stop_sequences", "stop_sequences must be an array of texts.");
+                    "stop_sequences", "stop_sequences must be an array of strings.");
         }
         chat.set("stop", stops);
     }

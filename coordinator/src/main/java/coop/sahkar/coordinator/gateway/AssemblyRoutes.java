@@ -88,7 +88,7 @@ final class AssemblyRoutes {
         JsonFields body = request.body();
         if (!body.has("in_favour")) {
             throw new InvalidRequestException(
-                    "in_favour", "in_favour is missing; it is true or false.");
+                    "in_favour", "in_favour is missing; it must be true or false.");
         }
         Proposal updated =
                 accounts.assembly()

@@ -61,11 +61,13 @@ final class AssistantPrefill {
         boolean isPrefill = last.getRole().equals("assistant") && last.getCallsCount() == 0;
         if (!isPrefill || chat.getMessagesCount() == 1) {
             throw new InvalidRequestException(
-                    FIELD, "Only a text of the assistant behind other messages can be continued.");
+                    FIELD,
+                    "Only an assistant text message that follows other messages can be continued.");
         }
         if (!grammar.isEmpty() && !CallSyntax.allowsText(grammar)) {
             throw new InvalidRequestException(
-                    FIELD, "What is continued cannot have a form, nor be a call; ask for one.");
+                    FIELD,
+                    "A continued message cannot have a response format or a required tool call; choose one.");
         }
         return true;
     }

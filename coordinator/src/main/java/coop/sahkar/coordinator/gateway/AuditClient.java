@@ -47,7 +47,7 @@ final class AuditClient implements ProbeRunner {
             ProbeRequest question, Collection<String> avoid, Collection<String> prefer)
             throws InterruptedException {
         if (runner.queuedCount() > 0) {
-            return new ProbeResult.Failed("users wait for room");
+            return new ProbeResult.Failed("user requests are queued");
         }
         GenerateRequest request = request(question);
         RouteQuery routeRequest =
@@ -144,7 +144,7 @@ final class AuditClient implements ProbeRunner {
         @Override
         public void onEvent(HeadCall call, GenerationEvent event) {
             if (event.hasRerouted()) {
-                abort(call, "its route was mended");
+                abort(call, "its route was repaired");
             } else if (event.hasFailed()) {
                 abort(call, event.getFailed().getProblem().getMessage());
             } else if (event.hasFinished()) {
@@ -156,7 +156,7 @@ final class AuditClient implements ProbeRunner {
                 tokens.addAll(event.getDelta().getTokensList());
                 text.append(event.getDelta().getText());
                 if (tokens.size() > maxTokens) {
-                    abort(call, call.workerId() + " said more than it was asked for");
+                    abort(call, call.workerId() + " sent more tokens than requested");
                 } else {
                     call.requestNext();
                 }
@@ -171,7 +171,8 @@ final class AuditClient implements ProbeRunner {
 
         @Override
         public void onClose(HeadCall call, Status status) {
-            if (reply.complete(new ProbeResult.Failed(call.workerId() + " broke off: " + status))) {
+            if (reply.complete(
+                    new ProbeResult.Failed(call.workerId() + " aborted the call: " + status))) {
                 meter.settle();
             }
         }

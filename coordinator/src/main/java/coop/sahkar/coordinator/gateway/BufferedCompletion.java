@@ -101,7 +101,7 @@ final class BufferedCompletion {
     private static Problem tooLarge() {
         return Problem.of(
                 Problem.Kind.INTERNAL,
-                "The answer grew too long to send in one piece; ask for a stream.");
+                "The response is too large to send in one piece; use streaming.");
     }
 
     private void cancelAll() {

@@ -20,7 +20,7 @@ final class Callers {
 
     /** Returns the caller of a request that has been authenticated. */
     static Caller of(ServiceRequestContext context) {
-        return Objects.requireNonNull(context.attr(CALLER), "nobody was asked for a key");
+        return Objects.requireNonNull(context.attr(CALLER), "the request was not authenticated");
     }
 
     /** Authenticates a request and, on success, stores its caller. */

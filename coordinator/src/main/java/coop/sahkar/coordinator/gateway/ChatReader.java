@@ -75,7 +75,7 @@ final class ChatReader {
         if (role.equals(ASSISTANT)) {
             message.addAllCalls(calls).setThought(reasoning(fields, path));
         } else if (!object.path("tool_calls").isEmpty() || fields.has("function_call")) {
-            repairs.refuseIfLatest(path + ".tool_calls", "is for the assistant's messages.");
+            repairs.refuseIfLatest(path + ".tool_calls", "is allowed only in assistant messages.");
         }
         if (role.equals(TOOL)) {
             message.setCallId(object.path("tool_call_id").asString(""));
@@ -135,7 +135,7 @@ final class ChatReader {
             } else if (message.object().path("role").asString("").equals(ASSISTANT)) {
                 repairs.refuseIfLatest(
                         path + ".tool_calls[" + i + "]",
-                        "must be a call of a function, with id and type.");
+                        "must be a function call with id and type.");
             }
         }
         return calls;
@@ -214,7 +214,7 @@ final class ChatReader {
             rejectOrRepair(
                     role,
                     path + ".type",
-                    "must be text, or a file of text; the models here read nothing else.");
+                    "must be text or a text file; the models here accept only text.");
             return NON_TEXT_PLACEHOLDER;
         }
         JsonNode text = object.path(field);

@@ -62,8 +62,8 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
         return new EmbeddingBatch.Extractor(
                 delta -> normalize(delta.getEmbeddingList()),
                 dimensions == 0
-                        ? "%s gives no embeddings: the worker with its last blocks does not know how."
-                        : "%s gives no embeddings of so many dimensions; leave them out for all there are.");
+                        ? "%s returned no embeddings: the worker with its last layers does not support them."
+                        : "%s has no embeddings with that many dimensions; omit dimensions to get all of them.");
     }
 
     private float[] normalize(List<Float> hiddenState) {
@@ -126,7 +126,7 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
                 throw new InvalidRequestException(
                         path,
                         path
-                                + " must be a text; token ids of another tokenizer mean other words"
+                                + " must be a string; token ids from another tokenizer mean different text"
                                 + " here. With LangChain set check_embedding_ctx_length=False.");
             }
             texts.add(JsonFields.text(input.get(i), path));

@@ -37,7 +37,7 @@ record FillInMiddle(String suffix, String completionPrefix, List<ContextFile> fi
         }
         if (fields.flag("echo")) {
             throw new InvalidRequestException(
-                    "echo", "echo cannot be had with a suffix; leave it out.");
+                    "echo", "echo cannot be combined with a suffix; leave it out.");
         }
         return new FillInMiddle(
                 suffix == null ? "" : suffix,

@@ -234,7 +234,7 @@ public final class Gateway implements AutoCloseable {
             probe.bind(ipv6Loopback);
             return List.of(primary, ipv6Loopback);
         } catch (IOException taken) {
-            LOG.debug("nothing can listen on {}", ipv6Loopback, taken);
+            LOG.debug("cannot listen on {}", ipv6Loopback, taken);
             return List.of(primary);
         }
     }

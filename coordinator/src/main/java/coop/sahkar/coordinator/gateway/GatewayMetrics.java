@@ -47,22 +47,21 @@ final class GatewayMetrics {
                     .register(registry);
     private final Counter completionTokens =
             Counter.builder("sahkar.tokens.completion")
-                    .description("Tokens generated and passed to readers")
+                    .description("Tokens generated and delivered to clients")
                     .register(registry);
     private final Counter refusedPeers =
             Counter.builder("sahkar.peers.refused")
-                    .description(
-                            "Connections and calls refused since who made them showed no right certificate")
+                    .description("Connections and calls refused for lack of a valid certificate")
                     .register(registry);
     private final LongAdder completed = new LongAdder();
     private final Timer firstToken =
             Timer.builder("sahkar.generation.first.token")
-                    .description("From a request to its first token")
+                    .description("Time from a request to its first token")
                     .serviceLevelObjectives(FIRST_TOKEN_BUCKETS)
                     .register(registry);
     private final Timer nextToken =
             Timer.builder("sahkar.generation.next.token")
-                    .description("Between the tokens of one generation")
+                    .description("Time between the tokens of one generation")
                     .serviceLevelObjectives(NEXT_TOKEN_BUCKETS)
                     .register(registry);
 
@@ -82,7 +81,7 @@ final class GatewayMetrics {
                 .description("Generations running through this coordinator")
                 .register(registry);
         Gauge.builder("sahkar.generations.waiting", runner, GenerationRunner::queuedCount)
-                .description("Requests that wait at this coordinator for room")
+                .description("Requests in this coordinator's admission queue")
                 .register(registry);
         registerAuditCounters(pool.auditCounts());
         registry.getPrometheusRegistry().register(() -> PoolMetrics.of(pool));
@@ -97,7 +96,7 @@ final class GatewayMetrics {
     private void registerAuditCounter(
             String outcome, AuditCounts audits, ToDoubleFunction<AuditCounts> count) {
         FunctionCounter.builder("sahkar.audits", audits, count)
-                .description("Trials of workers, by what they came to, while this one led")
+                .description("Worker audits by outcome, while this coordinator was the leader")
                 .tag("outcome", outcome)
                 .register(registry);
     }
@@ -172,7 +171,7 @@ final class GatewayMetrics {
 
     private void recordUsage(String operation, String model, String type, int tokens) {
         DistributionSummary.builder("gen_ai.client.token.usage")
-                .description("Tokens of one operation, as its caller is told")
+                .description("Tokens of one operation, as reported to its caller")
                 .tags(PROVIDER, SAHKAR, OPERATION, operation, MODEL, model)
                 .tag("gen_ai.token.type", type)
                 .serviceLevelObjectives(TOKEN_BUCKETS)
@@ -248,7 +247,7 @@ final class GatewayMetrics {
         private void recordDuration(String error) {
             timer(
                             "gen_ai.server.request.duration",
-                            "From a request to the end of its answer",
+                            "Time from a request to the end of its response",
                             REQUEST_BUCKETS,
                             OPERATION,
                             operation,
@@ -273,7 +272,7 @@ final class GatewayMetrics {
                 firstToken.record(now - startNanos, TimeUnit.NANOSECONDS);
                 generationTimer(
                                 "gen_ai.server.time_to_first_token",
-                                "From a request to its first token",
+                                "Time from a request to its first token",
                                 FIRST_TOKEN_BUCKETS)
                         .record(now - startNanos, TimeUnit.NANOSECONDS);
             } else {
@@ -283,7 +282,7 @@ final class GatewayMetrics {
                     perTokenTimer =
                             generationTimer(
                                     "gen_ai.server.time_per_output_token",
-                                    "Between the tokens of one answer",
+                                    "Time between the tokens of one response",
                                     NEXT_TOKEN_BUCKETS);
                     perToken = perTokenTimer;
                 }

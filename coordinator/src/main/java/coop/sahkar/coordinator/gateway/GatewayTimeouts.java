@@ -49,7 +49,7 @@ public record GatewayTimeouts(
                 || pingMillis < 1
                 || headersMillis < 1
                 || drainMillis < 0) {
-            throw new IllegalArgumentException("a gateway's waiting times must be positive");
+            throw new IllegalArgumentException("gateway timeouts must be positive");
         }
     }
 

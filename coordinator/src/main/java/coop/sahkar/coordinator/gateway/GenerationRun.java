@@ -128,7 +128,7 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
         syncContext.execute(() -> {
             if (!done) {
                 plan.reportEnded(runner.repairLog(), true);
-                stop("the reader hung up");
+                stop("the client disconnected");
                 listener.onAbandoned();
             }
         });
@@ -267,7 +267,7 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
                             ticket, request, plan, failover.requestedAtMillis(), cacheMillis);
             call.start(runner.heads().get(call.workerId(), call.endpoint()), run, deadline);
         } catch (IllegalArgumentException | IllegalStateException unreachable) {
-            LOG.warn("head {} at {} cannot be dialled", stage.workerId(), stage.endpoint());
+            LOG.warn("cannot connect to head {} at {}", stage.workerId(), stage.endpoint());
             onCallFailed(Status.UNAVAILABLE);
             return;
         }
@@ -385,7 +385,7 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
             }
             case ResumePlan.EventAction.Violation(var message) -> {
                 String worker = call.workerId();
-                cancelHeadCall("it broke the protocol");
+                cancelHeadCall("it violated the protocol");
                 onWorkerFailed(
                         Problems.workerLost("Worker " + worker + " " + message + "."), worker);
             }
@@ -493,11 +493,11 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
         long silentMillis = now - Math.max(lastEventMillis, requestedAtMillis);
         String worker = call.workerId();
         if (silentMillis > timeouts.suspicionMillis() && runner.routes().isGone(worker)) {
-            onHeadLost(call, "Worker %s is not heard of any more.");
+            onHeadLost(call, "Worker %s has stopped reporting to the pool.");
         } else if (headMonitor.tryStartProbe(requestedAtMillis, now)) {
             probeHead(call);
         } else if (silentMillis > timeoutMillis) {
-            cancelHeadCall("it was silent");
+            cancelHeadCall("it timed out");
             onWorkerFailed(
                     Problems.workerLost(
                             "Worker %s sent nothing for %d s."
@@ -526,7 +526,7 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
 
     private void onHeadLost(HeadCall call, String message) {
         runner.heads().evict(call.workerId(), call.endpoint());
-        cancelHeadCall("it is silent");
+        cancelHeadCall("it is unresponsive");
         onWorkerFailed(Problems.workerLost(message.formatted(call.workerId())), call.workerId());
     }
 
@@ -566,11 +566,11 @@ final class GenerationRun implements HeadCall.Receiver, AdmissionController.Appl
     }
 
     private void onInternalError(Throwable error) {
-        LOG.error("a generation broke", error);
+        LOG.error("internal error in a generation", error);
         try {
             end(Problems.failedEvent(Problems.gatewayFailed(), ""));
         } catch (RuntimeException secondError) {
-            LOG.error("its reader could not be told", secondError);
+            LOG.error("could not report the error to the client", secondError);
         }
     }
 

@@ -256,7 +256,7 @@ final class GenerationRunner implements AutoCloseable {
             run.abandon(
                     Problem.of(
                             Problem.Kind.NOT_LEADER,
-                            "The coordinator stopped in the middle of the answer; ask again."));
+                            "The coordinator stopped during the generation; send the request again."));
         }
         heads.close();
         timer.shutdownNow();

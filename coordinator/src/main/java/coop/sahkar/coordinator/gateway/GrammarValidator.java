@@ -33,20 +33,20 @@ final class GrammarValidator {
                 depth += c == '(' ? 1 : c == ')' ? -1 : 0;
             }
             if (depth < 0 || index >= grammar.length()) {
-                return Optional.of("has a bracket or quotation mark without its other");
+                return Optional.of("has an unmatched bracket or quotation mark");
             }
         }
         Set<String> defined = new HashSet<>();
         RULE_DEFINITION.matcher(names).results().forEach(rule -> defined.add(rule.group(1)));
         return depth > 0
-                ? Optional.of("has a bracket without its other")
+                ? Optional.of("has an unmatched bracket")
                 : RULE_NAME
                         .matcher(names)
                         .results()
                         .map(MatchResult::group)
                         .filter(name -> !defined.contains(name))
                         .findFirst()
-                        .map("names a rule %s that it lacks"::formatted);
+                        .map("refers to the undefined rule %s"::formatted);
     }
 
     private static int findClosing(String grammar, int from, char close) {

@@ -51,7 +51,7 @@ final class GrpcResponseFormat {
             ToolReader.checkName(tool.getName(), path);
             if (!names.add(tool.getName())) {
                 throw new InvalidRequestException(
-                        path + ".name", path + ".name is that of an earlier function.");
+                        path + ".name", path + ".name duplicates an earlier tool's name.");
             }
             ObjectNode parameters =
                     tool.getParameters().isEmpty()

@@ -93,7 +93,7 @@ record GuidedDecoding(String field, String grammar) {
 
     private static String choiceGrammar(JsonNode choices, String path) {
         if (!choices.isArray()) {
-            throw new InvalidRequestException(path, path + " must be an array of texts.");
+            throw new InvalidRequestException(path, path + " must be an array of strings.");
         }
         List<String> literals = new ArrayList<>();
         for (JsonNode choice : choices) {

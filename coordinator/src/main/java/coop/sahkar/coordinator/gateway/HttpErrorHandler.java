@@ -39,7 +39,7 @@ final class HttpErrorHandler implements ServerErrorHandler {
         if (cause instanceof RequestTimeoutException) {
             return response(HttpStatus.REQUEST_TIMEOUT, context.path());
         }
-        LOG.error("request {} to {} broke", RequestIds.of(context), context.path(), cause);
+        LOG.error("request {} to {} failed", RequestIds.of(context), context.path(), cause);
         return response(HttpStatus.INTERNAL_SERVER_ERROR, context.path());
     }
 
@@ -64,9 +64,9 @@ final class HttpErrorHandler implements ServerErrorHandler {
             case 404 -> NOT_FOUND_MESSAGE;
             case 408 -> "The request took too long to arrive; send it again.";
             case 413 ->
-                    "The request is too large: at most %d bytes are taken."
+                    "The request is too large: at most %d bytes are allowed."
                             .formatted(GatewayLimits.MAX_REQUEST_BYTES);
-            case 500 -> "The gateway failed; its log says more. Try again.";
+            case 500 -> "The gateway failed; see its log for details. Try again.";
             default -> "The request was refused: " + status.reasonPhrase() + ".";
         };
     }

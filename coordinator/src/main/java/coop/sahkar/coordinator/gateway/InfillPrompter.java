@@ -81,9 +81,9 @@ final class InfillPrompter {
                         infillTokens.orElseThrow(() ->
                                 new InvalidRequestException(
                                         FillInMiddle.SUFFIX_FIELD,
-                                        "%s was not trained to fill in; leave out what stands behind the gap, or"
+                                        "%s was not trained for fill-in-the-middle; leave out the suffix, or"
                                                         .formatted(model)
-                                                + " ask a model for code that was.")));
+                                                + " use a code model that supports it.")));
     }
 
     private CompletableFuture<Optional<InfillTokens>> detect(String model) {
@@ -118,7 +118,7 @@ final class InfillPrompter {
             GenerateRequest request, FillInMiddle fillInMiddle, InfillTokens infillTokens) {
         if (request.hasTokens()) {
             throw new InvalidRequestException(
-                    "prompt", "prompt must be a text where there is a suffix.");
+                    "prompt", "prompt must be a string when a suffix is given.");
         }
         String model = request.getModel();
         StringBuilder files = new StringBuilder();

@@ -88,7 +88,7 @@ final class Json {
         var location = malformed.getLocation();
         return location == null || location.getLineNr() < 1
                 ? "The request's body is not valid JSON."
-                : "The request's body is not valid JSON, or nests or repeats too much, at line %d column %d."
+                : "The request's body is not valid JSON, is nested too deeply or has a duplicate key, at line %d column %d."
                         .formatted(location.getLineNr(), location.getColumnNr());
     }
 

@@ -49,7 +49,7 @@ abstract class JsonService implements HttpService {
             }
             case "gzip", "x-gzip" -> {}
             default -> {
-                return httpError(context, 415, "Send the body as it is, or with gzip.");
+                return httpError(context, 415, "Send the body uncompressed or with gzip.");
             }
         }
         try (InputStream gzip = new GZIPInputStream(aggregated.content().toInputStream())) {
@@ -60,7 +60,8 @@ abstract class JsonService implements HttpService {
                             context,
                             AggregatedHttpRequest.of(aggregated.headers(), HttpData.wrap(body)));
         } catch (IOException malformed) {
-            return httpError(context, 400, "The body is not what content-encoding says, gzip.");
+            return httpError(
+                    context, 400, "content-encoding is gzip, but the body is not valid gzip.");
         }
     }
 

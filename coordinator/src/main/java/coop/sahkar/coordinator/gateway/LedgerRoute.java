@@ -48,11 +48,10 @@ final class LedgerRoute {
             return OpenAiErrors.response(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
-                            "The books are open to callers with an API key only."));
+                            "The ledger is open to callers with an API key only."));
         }
         if (account != null && !AccountName.isValid(account)) {
-            throw new InvalidRequestException(
-                    "account", "No account of the ledger can be called so.");
+            throw new InvalidRequestException("account", "Invalid ledger account name.");
         }
         PageRequest page = PageRequest.parse(request.context());
         boolean earnersOnly = "true".equals(request.context().queryParam("givers"));

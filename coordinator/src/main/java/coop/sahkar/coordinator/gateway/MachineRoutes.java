@@ -52,7 +52,7 @@ final class MachineRoutes implements AutoCloseable {
     }
 
     private HttpResponse findings(AdminRequest request) {
-        AccountService.requireOperator(request.caller(), "looks for faults");
+        AccountService.requireOperator(request.caller(), "runs diagnostics");
         try {
             Map<String, Object> fields = new LinkedHashMap<>();
             fields.put("object", "list");
@@ -79,7 +79,7 @@ final class MachineRoutes implements AutoCloseable {
         String model = request.body().text("model", "").strip();
         if (model.length() > MAX_MODEL_NAME_LENGTH || !model.matches("\\P{Cntrl}+")) {
             throw new InvalidRequestException(
-                    "model", "model is a file of this machine, or hf.co/USER/REPO:Q4_K_M.");
+                    "model", "model must be a file on this machine, or hf.co/USER/REPO:Q4_K_M.");
         }
         return Json.response(200, json(publications.start(model)));
     }

@@ -69,7 +69,7 @@ final class OllamaModels {
                 Json.object()
                         .put(
                                 "error",
-                                "This pool does not do that. Its models are published by its"
+                                "This pool does not support this endpoint. Its models are published by its"
                                         + " operators; GET /api/tags lists them."));
     }
 

@@ -97,7 +97,8 @@ final class OllamaRequests {
             return;
         }
         if (!think.isBoolean() && !think.isString()) {
-            throw new InvalidRequestException("think", "think must be true, false, or how much.");
+            throw new InvalidRequestException(
+                    "think", "think must be true, false or a reasoning effort.");
         }
         translated.put("enable_thinking", !think.isBoolean() || think.booleanValue());
         if (think.isString()) {

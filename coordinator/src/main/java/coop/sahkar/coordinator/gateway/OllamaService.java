@@ -50,7 +50,7 @@ final class OllamaService extends JsonService {
                 case PULL ->
                         throw new InvalidRequestException(
                                 "model",
-                                "A pool fetches no models for its callers, and %s needs none: it is published here, so run it."
+                                "A pool does not pull models for its callers. %s is already published here, so just run it."
                                         .formatted(model.getName()));
                 case CHAT, GENERATE -> generate(fields, model, context);
             };

@@ -287,7 +287,7 @@ record OpenAiRequest(
         }
         if (requested == 0) {
             throw new InvalidRequestException(
-                    name, name + " must be at least 1; -1 stands for no bound.");
+                    name, name + " must be at least 1, or -1 for no limit.");
         }
         return Math.clamp(requested, 0, Limits.MAX_POSITIONS);
     }

@@ -23,7 +23,7 @@ record PageRequest(int first, int count, String search) {
         if (first < 0 || count < 0 || count > WorkerListing.MAX_PAGE_SIZE) {
             throw new InvalidRequestException(
                     "count",
-                    "'first' is a number from 0 on, and 'count' one up to %d."
+                    "'first' must be 0 or more, and 'count' from 0 to %d."
                             .formatted(WorkerListing.MAX_PAGE_SIZE));
         }
         String search = context.queryParam("search");

@@ -67,7 +67,7 @@ final class PatternGrammar {
         PatternGrammar parser = new PatternGrammar(inner, path);
         Part parsed = parser.alternatives();
         if (parser.offset < inner.length()) {
-            throw parser.unsupported("has a bracket too many");
+            throw parser.unsupported("has an unmatched closing bracket");
         }
         String any = CharSet.range(0x20, 0x7E).grammar() + "*";
         return anchoredStart && anchoredEnd
@@ -168,8 +168,8 @@ final class PatternGrammar {
             case '[' -> charPart(charClass());
             case '.' -> charPart(CharSet.of("\n\n\r\r").complement());
             case '\\' -> charPart(escape());
-            case '^', '$' -> throw unsupported("has an anchor within it");
-            case '*', '+', '?' -> throw unsupported("repeats nothing");
+            case '^', '$' -> throw unsupported("has an anchor in the middle");
+            case '*', '+', '?' -> throw unsupported("has a quantifier with nothing to repeat");
             default -> {
                 int codePoint = pattern.codePointAt(offset - 1);
                 offset += Character.charCount(codePoint) - 1;
@@ -181,7 +181,7 @@ final class PatternGrammar {
     private Part charPart(CharSet set) {
         String grammar = set.isEmpty() ? "()" : set.grammar();
         if (grammar.equals("()")) {
-            throw unsupported("asks for a character that no text here has");
+            throw unsupported("requires a character that cannot be generated");
         }
         return new Part(grammar, 1, 1);
     }
@@ -198,12 +198,12 @@ final class PatternGrammar {
             } else if (named && name > 0) {
                 offset = name + 1;
             } else {
-                throw unsupported("looks around");
+                throw unsupported("uses lookaround");
             }
         }
         Part inner = alternatives();
         if (offset >= pattern.length()) {
-            throw unsupported("lacks a bracket");
+            throw unsupported("has an unclosed bracket");
         }
         offset++;
         return new Part("(" + inner.grammar + ")", inner.minLength, inner.maxLength);
@@ -242,7 +242,7 @@ final class PatternGrammar {
             offset++; // lazy and possessive quantifiers are treated as greedy
         }
         if (to == UNBOUNDED && part.minLength == 0) {
-            throw unsupported("repeats without end what may be nothing");
+            throw unsupported("has an unbounded repetition of a part that may be empty");
         }
         if (to < from) {
             throw unsupported("has bounds in the wrong order");
@@ -266,7 +266,7 @@ final class PatternGrammar {
 
     private int parseBound(String digits) {
         if (!digits.matches("[0-9]{1,7}")) {
-            throw unsupported("has bounds that are no numbers");
+            throw unsupported("has non-numeric repetition bounds");
         }
         return Integer.parseInt(digits);
     }
@@ -293,7 +293,7 @@ final class PatternGrammar {
             all = all.union(item);
         }
         if (offset >= pattern.length()) {
-            throw unsupported("lacks a bracket");
+            throw unsupported("has an unclosed bracket");
         }
         offset++;
         return negated ? all.complement() : all;
@@ -345,7 +345,7 @@ final class PatternGrammar {
         int end = Math.min(pattern.length(), offset + digits);
         String hex = pattern.substring(offset, end);
         if (!hex.matches("[0-9a-fA-F]{" + digits + "}")) {
-            throw unsupported("has half an escape");
+            throw unsupported("has an incomplete escape");
         }
         offset = end;
         return Integer.parseInt(hex, 16);

@@ -53,19 +53,22 @@ final class PoolMetrics {
                 "sahkar_coordinator_ready",
                 "1 when this coordinator knows a leader, as /health/ready says; else 0",
                 pool.isReady() ? 1 : 0);
-        gauge("sahkar_coordinator_leads", "1 for the one that leads; else 0", isLeader ? 1 : 0);
+        gauge(
+                "sahkar_coordinator_leads",
+                "1 if this coordinator is the leader; else 0",
+                isLeader ? 1 : 0);
         pool.freeDiskBytes()
                 .ifPresent(bytes ->
                         gauge(
                                 "sahkar_disk_free_bytes",
-                                "Room on the disk that holds its data folder",
+                                "Free space on the disk that holds the data directory",
                                 bytes));
         pool.transport()
                 .tls()
                 .ifPresent(tls ->
                         gauge(
                                 "sahkar_certificate_expiry_timestamp_seconds",
-                                "Unix time at which the certificate that it shows expires",
+                                "Unix time at which this coordinator's certificate expires",
                                 tls.credentials()
                                         .certificate()
                                         .getNotAfter()
@@ -74,14 +77,14 @@ final class PoolMetrics {
     }
 
     private void addWorkers(PoolStatus status) {
-        gauge("sahkar_workers_present", "Workers attached now", presentWorkers(status));
+        gauge("sahkar_workers_present", "Connected workers", presentWorkers(status));
         gauge(
                 "sahkar_workers_excluded",
-                "Workers that may take no part, since audits or an operator said so",
+                "Workers excluded by audits or by an operator",
                 count(status, worker -> !worker.getExcluded().isEmpty()));
         gauge(
                 "sahkar_workers_lent_bytes",
-                "Memory that the workers attached now lend together",
+                "Total memory lent by connected workers",
                 status.getWorkersList().stream()
                         .filter(WorkerStatus::getPresent)
                         .mapToLong(WorkerListing::contributedBytes)
@@ -89,16 +92,13 @@ final class PoolMetrics {
     }
 
     private void addModels(List<ModelStatus> models) {
-        gauge("sahkar_models_published", "Models of the pool", models.size());
-        gauge(
-                "sahkar_models_ready",
-                "Models that a chain of workers covers now",
-                readyModels(models));
+        gauge("sahkar_models_published", "Published models", models.size());
+        gauge("sahkar_models_ready", "Models whose layers are all served", readyModels(models));
         GaugeSnapshot.Builder holders =
                 GaugeSnapshot.builder()
                         .name("sahkar_model_holders")
                         .help(
-                                "Workers that serve the block of a model that fewest serve; 0 where no chain covers it");
+                                "Workers that serve the model's least replicated layer; 0 if no complete route exists");
         for (ModelStatus model : models) {
             holders.dataPoint(
                     GaugeDataPointSnapshot.builder()
@@ -113,7 +113,7 @@ final class PoolMetrics {
         metrics.metricSnapshot(
                 CounterSnapshot.builder()
                         .name("sahkar_repairs")
-                        .help("Repairs of running generations, by what they came to")
+                        .help("Repairs of running generations, by outcome")
                         .dataPoint(repairDataPoint("finished", repairs.getFinished()))
                         .dataPoint(repairDataPoint("failed", repairs.getFailed()))
                         .build());

@@ -150,7 +150,7 @@ final class PoolMonitor implements AutoCloseable {
                         .build());
         Subscriber subscriber = new Subscriber(response, visibility);
         if (subscribers.size() >= GatewayLimits.MAX_WATCHERS) {
-            response.write(ApiFormat.pingComment("too many watch already; ask again later"));
+            response.write(ApiFormat.pingComment("too many subscribers; try again later"));
             response.close();
             return response;
         }
@@ -183,7 +183,7 @@ final class PoolMonitor implements AutoCloseable {
             subscribers.forEach(
                     subscriber -> subscriber.send(cachedSnapshot(subscriber.visibility).event()));
         } catch (RuntimeException bug) {
-            LOG.error("the pool cannot be shown", bug);
+            LOG.error("failed to update the pool snapshot", bug);
         }
     }
 

@@ -120,26 +120,26 @@ final class PoolPages {
         return HttpResponse.of(
                 MediaType.PLAIN_TEXT_UTF_8,
                 """
-                This is a Sahkar coordinator: the door to a cooperative pool of language models.
+                This is a Sahkar coordinator: the gateway to a cooperative pool of language models.
 
-                  GET  /v1/models             the models of the pool
-                  POST /v1/chat/completions   chat, as OpenAI's API; also streaming
-                  POST /v1/completions        plain text, likewise
-                  POST /v1/messages           chat, as Anthropic's API
-                  POST /tokenize, /detokenize text to tokens and back
-                  POST /api/chat, /api/generate; GET /api/tags: the same as Ollama has it
-                  GET  /health                whether it is ready (/health/live, /health/ready)
-                  GET  /status                who holds what, and what is missing
-                  GET  /v1/pool               the same in short (/v1/pool/events, /v1/pool/machines)
-                  GET  /metrics               for Prometheus
-                  GET  /v1/policy             limits, what is kept, who sees what
-                  GET  /v1/usage              what you have used
-                  GET  /v1/proposals          what members vote on
+                GET  /v1/models             list the pool's models
+                POST /v1/chat/completions   chat completions (OpenAI API), with streaming
+                POST /v1/completions        text completions (OpenAI API), with streaming
+                POST /v1/messages           messages (Anthropic API)
+                POST /tokenize, /detokenize convert text to tokens and back
+                POST /api/chat, /api/generate; GET /api/tags: Ollama API
+                GET  /health                health checks (/health/live, /health/ready)
+                GET  /status                which worker holds which layers, and what is missing
+                GET  /v1/pool               pool summary (/v1/pool/events, /v1/pool/machines)
+                GET  /metrics               Prometheus metrics
+                GET  /v1/policy             limits, data retention and privacy
+                GET  /v1/usage              your usage
+                GET  /v1/proposals          proposals that members vote on
 
-                Point an OpenAI client's base URL at this address followed by /v1; show your API key,
-                or any word if you have none.
-                In a browser, this address shows a page to talk with the models and to see the pool.
-                The same port speaks gRPC to workers and to the Java client.
+                Point an OpenAI client's base URL at this address followed by /v1; use your API key,
+                or any placeholder if you have none.
+                In a browser, this address shows a page for chatting and for viewing the pool.
+                The same port serves gRPC to workers and to the Java client.
                 """);
     }
 }

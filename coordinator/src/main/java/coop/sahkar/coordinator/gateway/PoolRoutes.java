@@ -53,7 +53,7 @@ final class PoolRoutes {
                 ? OpenAiErrors.response(
                         Problem.of(
                                 Problem.Kind.UNAUTHORIZED,
-                                "This pool shows itself to callers with an API key only."))
+                                "This pool's status is visible to callers with an API key only."))
                 : response.apply(visibility);
     }
 }

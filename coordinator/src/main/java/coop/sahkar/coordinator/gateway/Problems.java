@@ -65,7 +65,7 @@ public final class Problems {
             case DEADLINE_EXCEEDED -> deadlineExceeded();
             case UNAVAILABLE ->
                     workerLost("Worker %s was lost or cannot be reached.".formatted(worker));
-            case OK -> workerLost("Worker %s ended an answer in the middle.".formatted(worker));
+            case OK -> workerLost("Worker %s ended the generation prematurely.".formatted(worker));
             case CANCELLED,
                     UNKNOWN,
                     INVALID_ARGUMENT,
@@ -79,7 +79,8 @@ public final class Problems {
                     INTERNAL,
                     DATA_LOSS,
                     UNAUTHENTICATED ->
-                    workerLost("Worker %s broke off (%s).".formatted(worker, status.getCode()));
+                    workerLost(
+                            "Worker %s aborted the call (%s).".formatted(worker, status.getCode()));
         };
     }
 
@@ -95,7 +96,7 @@ public final class Problems {
     static Problem notLeader() {
         return new Problem(
                 Problem.Kind.NOT_LEADER,
-                "Another coordinator leads and counts what is used; ask that one.",
+                "Another coordinator is the leader and tracks usage; send the request there.",
                 "",
                 1_000);
     }
@@ -156,13 +157,13 @@ public final class Problems {
     static Problem slowClient(int millis) {
         return Problem.of(
                 Problem.Kind.CANCELLED,
-                "The reader took nothing for %d s.".formatted(millis / 1000));
+                "The client read nothing for %d s.".formatted(millis / 1000));
     }
 
     /** An internal error of the gateway. */
     static Problem gatewayFailed() {
         return Problem.of(
-                Problem.Kind.INTERNAL, "The gateway failed; its log says more. Try again.");
+                Problem.Kind.INTERNAL, "The gateway failed; see its log for details. Try again.");
     }
 
     public static Problem workerLost(String message) {

@@ -36,7 +36,7 @@ record Prompts(
     static List<Consumer<GenerateRequest.Builder>> read(@Nullable JsonNode prompt) {
         if (prompt == null) {
             throw new InvalidRequestException(
-                    "prompt", "prompt is missing; give some text to go on from.");
+                    "prompt", "prompt is missing; give some text to complete.");
         }
         if (!prompt.isArray() || (!prompt.isEmpty() && prompt.get(0).isNumber())) {
             return List.of(readOne(prompt, "prompt"));
@@ -63,7 +63,7 @@ record Prompts(
         for (JsonNode token : prompt) {
             if (!token.isIntegralNumber() || !token.canConvertToInt() || token.intValue() < 0) {
                 throw new InvalidRequestException(
-                        path, path + " must be a text or an array of token ids.");
+                        path, path + " must be a string or an array of token ids.");
             }
             tokens.addTokens(token.intValue());
         }

@@ -100,7 +100,7 @@ final class RequestRules {
 
     private static @Nullable Problem checkPrompt(String prompt) {
         return prompt.isEmpty()
-                ? Problem.inField("prompt", "The prompt is empty; give some text to go on from.")
+                ? Problem.inField("prompt", "The prompt is empty; give some text to complete.")
                 : checkSize("prompt", utf8Bytes(prompt));
     }
 
@@ -115,7 +115,8 @@ final class RequestRules {
     private static @Nullable Problem checkChat(Chat chat) {
         if (chat.getMessagesCount() < 1 || chat.getMessagesCount() > Limits.MAX_CHAT_MESSAGES) {
             return Problem.inField(
-                    "messages", "messages must hold 1 to %d.".formatted(Limits.MAX_CHAT_MESSAGES));
+                    "messages",
+                    "messages must hold 1 to %d items.".formatted(Limits.MAX_CHAT_MESSAGES));
         }
         long bytes = 0;
         for (int i = 0; i < chat.getMessagesCount(); i++) {
@@ -136,7 +137,7 @@ final class RequestRules {
                 ? null
                 : Problem.inField(
                         "tools",
-                        "tools may hold %d functions of %d bytes together."
+                        "tools may hold at most %d tools with %d bytes in total."
                                 .formatted(Limits.MAX_TOOLS, Limits.MAX_TOOLS_BYTES));
     }
 
@@ -164,7 +165,7 @@ final class RequestRules {
                 ? null
                 : Problem.inField(
                         field,
-                        "%s hold %d bytes; at most %d are taken."
+                        "The size of %s is %d bytes; at most %d are allowed."
                                 .formatted(field, bytes, Limits.MAX_PROMPT_BYTES));
     }
 
@@ -230,7 +231,7 @@ final class RequestRules {
             if (problem != null || entry.getKey() < 0) {
                 return problem != null
                         ? problem
-                        : Problem.inField("logit_bias", "logit_bias names an impossible token.");
+                        : Problem.inField("logit_bias", "logit_bias has an invalid token id.");
             }
         }
         return null;
@@ -240,7 +241,7 @@ final class RequestRules {
         return Grammar.fault(grammar)
                 .map(error ->
                         Problem.inField(
-                                "response_format", "The grammar " + error + "; ask for less."))
+                                "response_format", "The grammar " + error + "; simplify it."))
                 .orElse(null);
     }
 

@@ -41,7 +41,7 @@ final class RerankService extends JsonService {
     private static final EmbeddingBatch.Extractor SCORE =
             new EmbeddingBatch.Extractor(
                     RerankService::score,
-                    "%s answers neither yes nor no to whether a document fits; take another model.");
+                    "%s answers neither yes nor no when asked about a document's relevance; use another model.");
 
     /** Fixed, because the sampled token does not affect the score. */
     private static final long SEED = 1;
@@ -67,7 +67,7 @@ final class RerankService extends JsonService {
             String query = fields.text("query");
             if (query == null || query.isEmpty()) {
                 throw new InvalidRequestException(
-                        "query", "query is missing; say what is looked for.");
+                        "query", "query is missing; give the text to search for.");
             }
             boolean teiFormat = fields.has("texts");
             List<String> documents = readDocuments(fields.get(teiFormat ? "texts" : "documents"));
@@ -116,7 +116,7 @@ final class RerankService extends JsonService {
             JsonNode text = item.isObject() ? item.get("text") : item;
             if (text == null) {
                 throw new InvalidRequestException(
-                        path, path + " must be a text, or an object with one.");
+                        path, path + " must be a string, or an object with a text field.");
             }
             documents.add(JsonFields.text(text, path));
         }

@@ -59,7 +59,7 @@ final class ResponseFormat {
             String name = guided.getFirst().field();
             if (hasTools || guided.size() > 1 || fields.has(FIELD) || fields.has("json_schema")) {
                 throw new InvalidRequestException(
-                        name, name + " cannot stand beside tools, or another form of the answer.");
+                        name, name + " cannot be combined with tools or another response format.");
             }
             return guided.getFirst().grammar();
         }
@@ -80,7 +80,7 @@ final class ResponseFormat {
         }
         Grammar.fault(stripped)
                 .ifPresent(error -> {
-                    throw new InvalidRequestException(path, path + " " + error + "; ask for less.");
+                    throw new InvalidRequestException(path, path + " " + error + "; simplify it.");
                 });
         GrammarValidator.findError(stripped)
                 .ifPresent(error -> {

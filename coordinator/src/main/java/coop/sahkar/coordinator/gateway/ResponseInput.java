@@ -76,7 +76,8 @@ final class ResponseInput {
 
     private void unsupported(String path) {
         repairs.refuseIfLatest(
-                path, "must be a message, a call, its output or reasoning; nothing else is read.");
+                path,
+                "must be a message, a tool call, a tool output or reasoning; other items are not supported.");
     }
 
     private void addToolCall(ObjectNode item, String type) {

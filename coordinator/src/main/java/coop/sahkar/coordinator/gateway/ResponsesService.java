@@ -42,7 +42,10 @@ final class ResponsesService extends JsonService {
             String missingId = ItemReferences.resolve(fields.object(), id -> findItem(id, account));
             if (missingId != null) {
                 return OpenAiErrors.httpError(
-                        404, "No item '%s' is kept here; say it again.".formatted(missingId), null);
+                        404,
+                        "No item '%s' is stored here; send its content instead."
+                                .formatted(missingId),
+                        null);
             }
             ResponseRequest request = read(fields, context);
             ResponsesFormat format = format(request, account);
@@ -82,7 +85,7 @@ final class ResponsesService extends JsonService {
         if (stored == null) {
             throw new InvalidRequestException(
                     "previous_response_id",
-                    "previous_response_id names no response that is kept here; send what was said"
+                    "previous_response_id names no response that is stored here; send the conversation"
                             + " as input.");
         }
         return stored;
@@ -156,6 +159,6 @@ final class ResponsesService extends JsonService {
     }
 
     private static HttpResponse notFound() {
-        return OpenAiErrors.httpError(404, "No such response is kept here.", null);
+        return OpenAiErrors.httpError(404, "No such response is stored here.", null);
     }
 }

@@ -185,7 +185,7 @@ final class ResumableFormat implements ApiFormat {
     private static Problem replayMismatch() {
         return Problem.of(
                 Problem.Kind.WORKER_LOST,
-                "The answer cannot go on where it was: computed once more it reads otherwise. Ask again.");
+                "The stream cannot be resumed: the regenerated text differs from what was sent. Send the request again.");
     }
 
     /** Adds ids to the events of one delta. Only the last id counts the delta as fully received. */

@@ -63,7 +63,7 @@ final class ResumableStreamRegistry {
                 return OpenAiErrors.response(
                         Problem.of(
                                 Problem.Kind.OVERLOADED,
-                                ("%d resumable streams are open, as many as this coordinator keeps;"
+                                ("%d resumable streams are open, the maximum for this coordinator;"
                                                 + " try again soon, or without %s.")
                                         .formatted(
                                                 GatewayLimits.MAX_RESUMABLE_STREAMS,
@@ -109,9 +109,9 @@ final class ResumableStreamRegistry {
     static HttpResponse notFound() {
         return OpenAiErrors.httpError(
                 HttpStatus.NOT_FOUND.code(),
-                ("No stream goes on behind this Last-Event-ID: it is over for too long, began without"
-                                + " %s: true, or with another request or key, or it is one of several"
-                                + " answers, or with logprobs, and was kept by a coordinator that is lost.")
+                ("No stream can be resumed from this Last-Event-ID: it has expired, or started without"
+                                + " %s: true, or belongs to another request or key, or it has several"
+                                + " choices or logprobs and its coordinator was lost.")
                         .formatted(REQUEST_HEADER),
                 "stream_not_found");
     }

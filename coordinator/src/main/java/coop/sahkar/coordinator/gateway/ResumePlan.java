@@ -208,7 +208,7 @@ public final class ResumePlan {
 
     private EventAction onStarted(GenerationEvent event) {
         if (promptTokens >= 0) {
-            return new EventAction.Violation("began one generation twice");
+            return new EventAction.Violation("started one generation twice");
         }
         promptTokens = event.getStarted().getPromptTokens();
         if (startForwarded) {
@@ -237,19 +237,19 @@ public final class ResumePlan {
                             current.generation(),
                             current.extendedSampling());
         } catch (IllegalArgumentException e) {
-            return new EventAction.Violation("went over to a route that is none");
+            return new EventAction.Violation("switched to an invalid route");
         }
         return new EventAction.Drop();
     }
 
     private EventAction onDelta(GenerationEvent event, Delta delta) {
         if (promptTokens < 0 || ticket == null) {
-            return new EventAction.Violation("sent tokens before it began");
+            return new EventAction.Violation("sent tokens before the start event");
         }
         int expected = promptTokens + committed.size();
         if (delta.getTokensCount() > 0 && delta.getPosition() != expected) {
             return new EventAction.Violation(
-                    "sent tokens from position %d where %d was due"
+                    "sent tokens from position %d where %d was expected"
                             .formatted(delta.getPosition(), expected));
         }
         if (expected + delta.getTokensCount() > ticket.maxPositions()) {

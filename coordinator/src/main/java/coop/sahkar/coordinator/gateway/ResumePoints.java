@@ -61,7 +61,7 @@ final class ResumePoints {
         if (ticket == null) {
             return Problem.of(
                     Problem.Kind.UNAUTHORIZED,
-                    "No coordinator of this pool has signed the ticket to go on with, or it is too old.");
+                    "The resume ticket was not signed by a coordinator of this pool, or it is too old.");
         }
         boolean valid =
                 resume.getCommittedCount() <= ticket.maxPositions()
@@ -69,6 +69,8 @@ final class ResumePoints {
                         && resume.getAttempt() <= GatewayLimits.MAX_RESUME_ATTEMPTS;
         return valid
                 ? null
-                : Problem.inField("resume", "More tokens or tries are named than there can be.");
+                : Problem.inField(
+                        "resume",
+                        "resume has too many committed tokens or an invalid attempt number.");
     }
 }

@@ -173,7 +173,7 @@ final class ResumeTokens {
                             .flip());
             return HexFormat.of().formatHex(digest.digest(request.body()), 0, PROOF_BYTES);
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java has SHA-256", e);
+            throw new IllegalStateException("SHA-256 is not available", e);
         }
     }
 

@@ -131,13 +131,13 @@ final class SamplingReader {
         if (!tokens.isArray() || tokens.size() > Limits.MAX_STOPS) {
             throw new InvalidRequestException(
                     STOP_TOKENS,
-                    "%s must be an array of at most %d ids of tokens."
+                    "%s must be an array of at most %d token ids."
                             .formatted(STOP_TOKENS, Limits.MAX_STOPS));
         }
         for (JsonNode token : tokens) {
             if (!token.isInt() || token.intValue() < 0) {
                 throw new InvalidRequestException(
-                        STOP_TOKENS, STOP_TOKENS + " must hold ids of tokens.");
+                        STOP_TOKENS, STOP_TOKENS + " must hold token ids.");
             }
             sampling.addStopTokens(token.intValue());
         }

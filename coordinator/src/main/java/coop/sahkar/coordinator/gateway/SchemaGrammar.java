@@ -60,7 +60,7 @@ final class SchemaGrammar {
         String text = builder.text();
         if (text.length() > Limits.MAX_GRAMMAR_CHARS) {
             throw new InvalidRequestException(
-                    path, path + " makes too large a grammar; ask for less.");
+                    path, path + " produces too large a grammar; simplify it.");
         }
         return text;
     }
@@ -90,7 +90,7 @@ final class SchemaGrammar {
     private String addRule(String body, String path) {
         if (rules.size() >= GatewayLimits.MAX_SCHEMA_RULES) {
             throw new InvalidRequestException(
-                    rootPath, path + ": the schema has too many parts; ask for less.");
+                    rootPath, path + ": the schema has too many parts; simplify it.");
         }
         String name = prefix + "r" + rules.size();
         rules.put(name, body);
@@ -100,8 +100,7 @@ final class SchemaGrammar {
     /** Builds the rule for a schema and returns its name. */
     private String rule(JsonNode schema, String path) {
         if (depth >= GatewayLimits.MAX_SCHEMA_DEPTH) {
-            throw new InvalidRequestException(
-                    rootPath, rootPath + " nests too deep; ask for less.");
+            throw new InvalidRequestException(rootPath, rootPath + " nests too deep; simplify it.");
         }
         depth++;
         String name = buildRule(schema, path);
@@ -145,7 +144,8 @@ final class SchemaGrammar {
         if (known != null) {
             if (expandingRefs.contains(pointer)) {
                 throw new InvalidRequestException(
-                        path + ".$ref", path + ".$ref goes round in a circle that holds nothing.");
+                        path + ".$ref",
+                        path + ".$ref is circular with no object or array in between.");
             }
             return known;
         }
@@ -402,7 +402,8 @@ final class SchemaGrammar {
             String text = JsonFields.text(name, fieldPath);
             if (!properties.has(text)) {
                 throw new InvalidRequestException(
-                        fieldPath, fieldPath + " names what properties does not declare.");
+                        fieldPath,
+                        fieldPath + " names a property that is not declared in properties.");
             }
             required.add(text);
         }
@@ -453,7 +454,7 @@ final class SchemaGrammar {
                         && !additionalItems.booleanValue();
         if (size > prefixItems.size() && closed) {
             throw new InvalidRequestException(
-                    path + ".minItems", path + ".minItems is above what may stand.");
+                    path + ".minItems", path + ".minItems exceeds the number of allowed items.");
         }
         List<String> items = new ArrayList<>();
         for (int i = 0; i < Math.min(size, prefixItems.size()); i++) {

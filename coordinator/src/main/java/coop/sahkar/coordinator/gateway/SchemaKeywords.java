@@ -80,7 +80,7 @@ final class SchemaKeywords {
             throw new InvalidRequestException(
                     path,
                     path
-                            + " holds $ref, const, enum, anyOf, oneOf or allOf beside other constraints; that is"
+                            + " combines $ref, const, enum, anyOf, oneOf or allOf with other constraints; that is"
                             + " not supported.");
         }
     }

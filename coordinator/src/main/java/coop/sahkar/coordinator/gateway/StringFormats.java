@@ -185,7 +185,7 @@ final class StringFormats {
             throw new InvalidRequestException(
                     path + ".pattern",
                     path
-                            + ".pattern allows other lengths than minLength and maxLength do; let it say them.");
+                            + ".pattern allows lengths outside minLength and maxLength; put the limits in the pattern.");
         }
         return "(" + part.grammar() + ")";
     }

@@ -150,7 +150,7 @@ final class TokenizerClient {
         public void onCompleted() {
             future.complete(
                     toErrorReply.apply(
-                            Problems.workerLost("Worker %s said nothing.".formatted(worker))));
+                            Problems.workerLost("Worker %s sent no response.".formatted(worker))));
         }
     }
 }

@@ -152,7 +152,7 @@ final class ToolGrammar {
     private String build() {
         if (isTooLarge()) {
             throw new InvalidRequestException(
-                    "tools", "tools make too large a grammar; offer fewer or simpler functions.");
+                    "tools", "tools produce too large a grammar; offer fewer or simpler tools.");
         }
         return render();
     }

@@ -118,7 +118,8 @@ final class ToolReader {
                 .findFirst()
                 .orElseThrow(() ->
                         new InvalidRequestException(
-                                "tool_choice", "tool_choice names a function that tools lacks."));
+                                "tool_choice",
+                                "tool_choice names a function that is not in tools."));
     }
 
     private static InvalidRequestException invalidChoice() {
@@ -147,7 +148,7 @@ final class ToolReader {
             if (!names.add(tool.name())) {
                 throw new InvalidRequestException(
                         tool.path() + ".name",
-                        tool.path() + ".name is that of an earlier function.");
+                        tool.path() + ".name duplicates an earlier tool's name.");
             }
             tools.add(tool);
         }

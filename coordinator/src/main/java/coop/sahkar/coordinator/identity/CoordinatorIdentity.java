@@ -64,7 +64,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
             NodeName name = credentials.name();
             if (name.role() != Role.COORDINATOR || !name.id().equals(id)) {
                 throw new CoordinatorException(
-                        "the certificate in %s is that of %s, but this is coordinator %s: use its id, or join anew"
+                        "the certificate in %s belongs to %s, but this is coordinator %s: use the certificate's id, or join again"
                                 .formatted(folder.path(), name, id));
             }
             CertificateAuthority authority = folder.authority(new SecureRandom()).orElse(null);
@@ -129,7 +129,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
             log.propose(new EnrolNode(node, ""))
                     .ifPresent(refusal -> {
                         throw new CoordinatorException(
-                                "the co-operative does not take this coordinator in: "
+                                "the co-operative refused to enrol this coordinator: "
                                         + refusal.message());
                     });
         } catch (IdentityException e) {

@@ -129,7 +129,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                 observer,
                 () -> {
                     if (request.getSecret().size() != JoinToken.SECRET_BYTES) {
-                        throw statusError(Status.INVALID_ARGUMENT, "that is no token to join with");
+                        throw statusError(Status.INVALID_ARGUMENT, "the join token is invalid");
                     }
                     String hash =
                             HexFormat.of()
@@ -183,7 +183,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                 .orElseThrow(() ->
                         statusError(
                                 Status.FAILED_PRECONDITION,
-                                "this coordinator does not have the key that makes certificates; ask the one where the co-operative was founded"));
+                                "this coordinator does not have the CA key; ask the one where the co-operative was founded"));
     }
 
     private static CertificateWish verifiedCsr(CertificateRequest request) {
@@ -209,7 +209,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
             }
             return csr;
         } catch (InvalidProtocolBufferException e) {
-            throw statusError(Status.INVALID_ARGUMENT, "the request is garbled");
+            throw statusError(Status.INVALID_ARGUMENT, "the request is malformed");
         }
     }
 
@@ -240,7 +240,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
         PublicKey key = KeyFactory.getInstance("EC").generatePublic(new X509EncodedKeySpec(bytes));
         if (!(key instanceof ECPublicKey curve)
                 || curve.getParams().getOrder().bitLength() != KEY_BITS) {
-            throw statusError(Status.INVALID_ARGUMENT, "a certificate is for a P-256 key");
+            throw statusError(Status.INVALID_ARGUMENT, "the certificate key must be a P-256 key");
         }
         return key;
     }
@@ -278,9 +278,8 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
         runLimited(
                 observer,
                 () -> {
-                    var _ =
-                            authority(); // fail early: without the CA key, the token could not be
-                                         // redeemed
+                    var _ = authority(); // fail early: without the CA key, the token could not be
+                    // redeemed
                     byte[] secret =
                             issueSecret(
                                     Role.fromWire(request.getRole()),
@@ -406,6 +405,6 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
     }
 
     private static RuntimeException busy() {
-        return statusError(Status.RESOURCE_EXHAUSTED, "too many ask at once; try again");
+        return statusError(Status.RESOURCE_EXHAUSTED, "too many concurrent requests; try again");
     }
 }

@@ -52,9 +52,9 @@ public final class DailyUsageWriter implements AutoCloseable {
                         .ifPresent(refusal -> LOG.warn("{}", refusal.message()));
             }
         } catch (LogUnavailableException e) {
-            LOG.debug("the day's usage is written down later", e);
+            LOG.debug("could not persist daily usage; will retry", e);
         } catch (RuntimeException e) {
-            LOG.error("the day's usage could not be written down", e);
+            LOG.error("failed to persist daily usage", e);
         }
     }
 
@@ -83,7 +83,7 @@ public final class DailyUsageWriter implements AutoCloseable {
         timer.shutdown();
         try {
             if (!timer.awaitTermination(CLOSE_SECONDS, TimeUnit.SECONDS)) {
-                LOG.warn("the day's last usage could not be written in time");
+                LOG.warn("timed out persisting the final daily usage");
                 timer.shutdownNow();
             }
         } catch (InterruptedException _) {

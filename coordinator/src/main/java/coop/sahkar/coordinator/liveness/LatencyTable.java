@@ -53,7 +53,7 @@ public final class LatencyTable {
     public void onReport(String workerId, SortedMap<String, Integer> micros, long nowMillis) {
         if (micros.size() > Limits.MAX_MEASURED_PEERS) {
             throw new IllegalArgumentException(
-                    "a worker lists latencies to %d peers; at most %d are taken"
+                    "a worker reported latencies to %d peers; the maximum is %d"
                             .formatted(micros.size(), Limits.MAX_MEASURED_PEERS));
         }
         rows.put(workerId, new Row(new TreeMap<>(micros), median(micros), nowMillis));

@@ -100,7 +100,7 @@ public final class SourceMonitor implements AutoCloseable {
             }
             modelsWithoutSource = Collections.unmodifiableSortedSet(unavailable);
         } catch (RuntimeException e) {
-            LOG.error("the sources of models could not be looked at; tried again", e);
+            LOG.error("failed to probe model sources; will retry", e);
         }
     }
 

@@ -25,7 +25,8 @@ public final class OutcomeCodec {
             AppliedEntry entry = AppliedEntry.parseFrom(bytes);
             return entry.hasRefusal() ? RefusalAdapter.read(entry.getRefusal()) : null;
         } catch (InvalidProtocolBufferException e) {
-            throw new LogFormatException("an answer of the log is garbled: " + e.getMessage());
+            throw new LogFormatException(
+                    "a reply from the replicated log is malformed: " + e.getMessage());
         }
     }
 }

@@ -37,12 +37,13 @@ public final class PoolBackup {
      */
     public static PoolState read(byte[] file) {
         if (file.length < HEADER_BYTES || !firstLine(file).equals(FIRST_LINE)) {
-            throw new LogFormatException("this is no backup of a pool that this release reads");
+            throw new LogFormatException(
+                    "this file is not a pool backup that this release can read");
         }
         byte[] snapshot = Arrays.copyOfRange(file, HEADER_BYTES, file.length);
         if (!Arrays.equals(header(snapshot), Arrays.copyOf(file, HEADER_BYTES))) {
             throw new LogFormatException(
-                    "the backup is damaged: its checksum is not that of its content");
+                    "the backup is damaged: its checksum does not match its content");
         }
         try {
             return SnapshotCodec.read(new ByteArrayInputStream(snapshot));
@@ -64,7 +65,7 @@ public final class PoolBackup {
         try {
             return MessageDigest.getInstance("SHA-256").digest(bytes);
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java has SHA-256", e);
+            throw new IllegalStateException("SHA-256 is required on every JVM", e);
         }
     }
 }

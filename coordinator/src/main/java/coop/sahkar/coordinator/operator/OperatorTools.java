@@ -26,7 +26,7 @@ public interface OperatorTools {
                 public PublishedModel publish(String model, ProgressListener listener)
                         throws IOException {
                     throw new IOException(
-                            "This coordinator publishes nothing by itself; 'sahkar publish' does.");
+                            "This coordinator cannot publish models itself; use 'sahkar publish'.");
                 }
             };
 

@@ -97,7 +97,7 @@ public final class PublicationManager implements AutoCloseable {
                 .findFirst()
                 .orElseThrow(() ->
                         new IllegalArgumentException(
-                                "This coordinator knows no such publication; GET /v1/publications lists them."));
+                                "This coordinator has no such publication; GET /v1/publications lists them."));
     }
 
     @Override
@@ -122,7 +122,7 @@ public final class PublicationManager implements AutoCloseable {
         synchronized Publication stop() {
             if (!status.isStoppable()) {
                 throw new IllegalArgumentException(
-                        "It is too late to stop this; a model that the pool knows can be withdrawn.");
+                        "It is too late to stop this publication; withdraw the model instead.");
             }
             status = status.withStep(Step.STOPPED);
             thread.interrupt();
@@ -134,12 +134,12 @@ public final class PublicationManager implements AutoCloseable {
                 onRegistered(published.modelId());
                 awaitWorkers(published.modelId());
             } catch (InterruptedException e) {
-                fail("The coordinator ended meanwhile.");
+                fail("The coordinator shut down while publishing.");
             } catch (IOException e) {
                 fail(String.valueOf(e.getMessage()));
             } catch (RuntimeException e) {
                 LOG.error("a model could not be published", e);
-                fail("This is a fault of the coordinator; its log says more.");
+                fail("Internal error; see the coordinator's log.");
             }
         }
 

@@ -31,13 +31,13 @@ final class ShortfallMessages {
     static String explain(ModelAllocation draft, List<WorkerAllocation> workers, int kvCells) {
         PlanModel model = draft.spec();
         if (workers.isEmpty()) {
-            return "%s waits for workers: none is here. Start one with \"sahkar worker\"."
+            return "%s waits for workers: none is online. Start one with \"sahkar worker\"."
                     .formatted(model.name());
         }
         List<WorkerAllocation> capable =
                 workers.stream().filter(worker -> worker.canLoad(model)).toList();
         if (capable.isEmpty()) {
-            return "%s needs llama.cpp %s or newer, which no worker here has. Start one with \"sahkar worker --llama DIR\"."
+            return "%s needs llama.cpp %s or newer, which no online worker has. Start one with \"sahkar worker --llama DIR\"."
                     .formatted(model.name(), model.oldestRelease().title());
         }
         List<Span> unavailable = draft.unobtainableSpans();
@@ -84,7 +84,7 @@ final class ShortfallMessages {
     }
 
     private static String unavailableMessage(PlanModel model, List<Span> blocks) {
-        return "%s waits for workers that hold %s: no worker here serves them and no publisher offers them. Start those workers again, or publish the file again."
+        return "%s waits for workers that hold %s: no online worker serves them and no publisher offers them. Start those workers again, or publish the file again."
                 .formatted(model.name(), Coverage.describe(blocks));
     }
 
@@ -128,7 +128,7 @@ final class ShortfallMessages {
         }
         long largest = workers.stream().mapToLong(WorkerAllocation::freeBytes).max().orElse(0);
         return ("%s does not fit: it takes %s and there is %s in all, but in pieces too "
-                        + "small for its %d-block cuts (the largest is %s). Lend more memory on one worker.")
+                        + "small for its %d-layer split points (the largest is %s). Lend more memory on one worker.")
                 .formatted(
                         model.name(),
                         formatBytes(needed),

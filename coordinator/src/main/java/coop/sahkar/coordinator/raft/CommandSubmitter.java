@@ -166,7 +166,8 @@ final class CommandSubmitter {
             RaftClientReply reply = future.join();
             if (!reply.isSuccess()) {
                 throw new LogUnavailableException(
-                        "the log did not take a command: " + reply.getException().getMessage(),
+                        "the replicated log rejected a command: "
+                                + reply.getException().getMessage(),
                         reply.getException());
             }
             return reply;
@@ -178,11 +179,11 @@ final class CommandSubmitter {
                     e);
         } catch (ExecutionException e) {
             throw new LogUnavailableException(
-                    "the coordinators cannot agree on anything now; 'sahkar coordinator status' says who is away",
+                    "the coordinators have no quorum; 'sahkar coordinator status' shows which are offline",
                     e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new LogUnavailableException("interrupted while the log was written", e);
+            throw new LogUnavailableException("interrupted while writing to the replicated log", e);
         }
     }
 }

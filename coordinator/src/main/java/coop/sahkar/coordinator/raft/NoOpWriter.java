@@ -31,7 +31,7 @@ final class NoOpWriter implements AutoCloseable {
                 try {
                     writeNoOp.run();
                 } catch (RuntimeException e) {
-                    LOG.debug("no entry could be written while the members change", e);
+                    LOG.debug("could not write a no-op entry during the membership change", e);
                 }
             }
         } catch (InterruptedException _) {

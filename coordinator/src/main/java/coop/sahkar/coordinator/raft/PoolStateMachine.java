@@ -104,7 +104,7 @@ final class PoolStateMachine extends BaseStateMachine {
         if (!allServer) { // Ratis closes a single group only when the node was removed.
             removed.complete(null);
         }
-        broken.complete(new IOException("its server has ended"));
+        broken.complete(new IOException("the Raft server has stopped"));
     }
 
     @Override
@@ -128,13 +128,14 @@ final class PoolStateMachine extends BaseStateMachine {
                 long leftNanos = deadlineNanos - realTime.nanoTime();
                 if (leftNanos <= 0 || broken.isDone()) {
                     throw new LogUnavailableException(
-                            "the change was made, but this coordinator has not heard of it yet: look again in a moment");
+                            "the change was committed, but this coordinator has not applied it yet: check again in a moment");
                 }
                 try {
                     TimeUnit.NANOSECONDS.timedWait(progress, leftNanos);
                 } catch (InterruptedException e) {
                     Thread.currentThread().interrupt();
-                    throw new LogUnavailableException("interrupted while the log was written", e);
+                    throw new LogUnavailableException(
+                            "interrupted while writing to the replicated log", e);
                 }
             }
         }

@@ -196,7 +196,7 @@ final class RaftClients implements AutoCloseable {
                 client.close();
             }
         } catch (IOException e) {
-            LOG.debug("a client of the log did not close cleanly", e);
+            LOG.debug("a Raft client did not close cleanly", e);
         }
     }
 }

@@ -172,7 +172,7 @@ public final class RaftMembers {
         }
         if (next.isEmpty()) {
             throw new LogUnavailableException(
-                    "%s is the only coordinator: end it instead of removing it".formatted(id));
+                    "%s is the only coordinator: stop it instead of removing it".formatted(id));
         }
         moveLeadershipFrom(id);
         reconfigure(current, next);
@@ -187,7 +187,7 @@ public final class RaftMembers {
                 if (attempt >= TRANSFER_ATTEMPTS) {
                     throw e;
                 }
-                LOG.info("coordinator {} leads on for now: {}", from, e.getMessage());
+                LOG.info("coordinator {} is still the leader: {}", from, e.getMessage());
             }
         }
     }
@@ -220,7 +220,7 @@ public final class RaftMembers {
                     client.admin()
                             .transferLeadership(target, realTime.stretch(TRANSFER_TIMEOUT_MILLIS)));
         } catch (IOException e) {
-            throw unavailable("the lead could not be handed over", e);
+            throw unavailable("leadership could not be transferred", e);
         }
         awaitLeader(target.toString());
     }
@@ -277,7 +277,7 @@ public final class RaftMembers {
             if (realTime.nanoTime() > deadline) {
                 throw new LogUnavailableException(
                         id
-                                + " was asked to lead and does not yet; 'sahkar coordinator status' says who does, and it may be asked again");
+                                + " has not become the leader yet; check 'sahkar coordinator status' and try again");
             }
             realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
         }
@@ -343,7 +343,7 @@ public final class RaftMembers {
             if (awaitMembers(request.getServersInNewConf())) {
                 return true;
             }
-            throw unavailable("the coordinators could not be changed", e);
+            throw unavailable("the set of coordinators could not be changed", e);
         }
     }
 
@@ -368,7 +368,7 @@ public final class RaftMembers {
     private static LogUnavailableException unavailable(String message, IOException cause) {
         Throwable root = rootCause(cause);
         return new LogUnavailableException(
-                "%s (%s: %s); see who is a member now, and try again"
+                "%s (%s: %s); check the current members and try again"
                         .formatted(message, root.getClass().getSimpleName(), root.getMessage()),
                 cause);
     }
@@ -391,7 +391,7 @@ public final class RaftMembers {
         try {
             return server.getDivision(node.group());
         } catch (IOException e) {
-            throw new LogUnavailableException("this coordinator's log has ended", e);
+            throw new LogUnavailableException("this coordinator's Raft server has stopped", e);
         }
     }
 }

@@ -53,7 +53,7 @@ final class RaftMetaRepair {
         long term = lastKnownTerm(group) + TERM_JUMP;
         write(group.resolve(FOLDER).resolve(REPAIR_MARKER), "term=" + term + "\n");
         write(file, "term=" + term + "\nvotedFor=" + node.self().id() + "\n");
-        LOG.warn("{} was left empty by a full disk; the log goes on in term {}", file, term);
+        LOG.warn("{} was left empty by a full disk; the log continues in term {}", file, term);
     }
 
     private static long lastKnownTerm(Path group) throws IOException {

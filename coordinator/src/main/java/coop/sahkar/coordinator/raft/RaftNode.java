@@ -43,7 +43,7 @@ public record RaftNode(UUID groupId, Address self, List<Address> initialMembers,
         initialMembers = List.copyOf(initialMembers);
         if (!initialMembers.isEmpty() && !initialMembers.contains(self)) {
             throw new IllegalArgumentException(
-                    "the list of coordinators must hold this one, %s at %s"
+                    "the list of coordinators must include this one, %s at %s"
                             .formatted(self.id(), self.endpoint()));
         }
     }

@@ -57,7 +57,7 @@ final class RaftTls {
                             SslProvider.JDK)
                     .build();
         } catch (SSLException e) {
-            throw new IllegalStateException("every Java speaks " + NodeTls.PROTOCOL, e);
+            throw new IllegalStateException("every JVM supports " + NodeTls.PROTOCOL, e);
         }
     }
 }

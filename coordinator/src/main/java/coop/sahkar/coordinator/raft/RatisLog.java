@@ -103,12 +103,12 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private static LogBrokenException unwritable(Path directory, Throwable cause) {
         if (cause instanceof LogFormatException) {
             return new LogBrokenException(
-                    "the log in %s cannot be read on by this release: %s"
+                    "the log in %s has entries that this release cannot read: %s"
                             .formatted(directory, cause.getMessage()),
                     cause);
         }
         return new LogBrokenException(
-                ("the log in %s cannot be written (%s): see that there is room on its "
+                ("the log in %s cannot be written (%s): free some space on its "
                                 + "disk, then start this coordinator again")
                         .formatted(directory, rootMessage(cause)),
                 cause);
@@ -207,7 +207,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             log.catchUp(timeoutMillis);
             if (!Arrays.equals(SnapshotCodec.write(log.state()), SnapshotCodec.write(state))) {
                 throw new LogUnavailableException(
-                        "what was restored to %s is not what was backed up".formatted(directory));
+                        "the state restored to %s does not match the backup".formatted(directory));
             }
         }
     }
@@ -221,7 +221,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
                 realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(time.stretch(timeoutMillis));
         while (machine.getLastAppliedTermIndex().getIndex() < 0) {
             if (realTime.nanoTime() > deadline) {
-                throw new LogUnavailableException("the new log was not begun: try again");
+                throw new LogUnavailableException(
+                        "the new log did not initialize in time: try again");
             }
             realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
         }
@@ -274,7 +275,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             closeQuietly(server);
             requireWritable(directory.toPath());
             throw new LogUnavailableException(
-                    ("the log in %s cannot be opened (%s): put back a copy of the directory, "
+                    ("the log in %s cannot be opened (%s): restore a copy of the directory, "
                                     + "or start with an empty one")
                             .formatted(directory, rootMessage(e)),
                     e);
@@ -294,7 +295,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             PortProbe.check(new InetSocketAddress(self.host(), self.port()));
         } catch (IOException e) {
             throw new LogUnavailableException(
-                    ("port %d on %s is taken or not ours (%s): stop what listens there or "
+                    ("port %d on %s is taken or the address is not local (%s): stop what listens there or "
                                     + "choose another for the log with --raft-listen")
                             .formatted(self.port(), self.host(), e.getMessage()),
                     e);

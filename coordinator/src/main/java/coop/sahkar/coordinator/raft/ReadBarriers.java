@@ -49,7 +49,7 @@ final class ReadBarriers {
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new LogUnavailableException("interrupted while the log was read", e);
+            throw new LogUnavailableException("interrupted while reading the replicated log", e);
         }
         try {
             if (completed < sequence) {

@@ -48,7 +48,7 @@ final class StalenessTracker implements AutoCloseable {
                 quorumRead.run();
             }
         } catch (RuntimeException e) {
-            LOG.debug("a majority could not be asked", e);
+            LOG.debug("quorum read failed", e);
         }
     }
 

@@ -44,7 +44,7 @@ final class LoopbackProxy implements AutoCloseable {
                 connect(listener.accept());
             }
         } catch (IOException e) {
-            LOG.debug("the door to worker {} is closed", workerId);
+            LOG.debug("the loopback proxy for worker {} is closed", workerId);
         }
     }
 
@@ -54,7 +54,7 @@ final class LoopbackProxy implements AutoCloseable {
         switch (relay.connect(workerId, end)) {
             case ConnectResult.Connected() -> end.start();
             case ConnectResult.Refused(var problem) -> {
-                LOG.info("worker {} is not reached: {}", workerId, problem.message());
+                LOG.info("cannot reach worker {}: {}", workerId, problem.message());
                 socket.close();
             }
         }
@@ -65,7 +65,7 @@ final class LoopbackProxy implements AutoCloseable {
         try {
             listener.close();
         } catch (IOException e) {
-            LOG.debug("closing the door to worker {} failed", workerId, e);
+            LOG.debug("failed to close the loopback proxy for worker {}", workerId, e);
         }
     }
 }

@@ -80,7 +80,7 @@ public final class RelayManager implements AutoCloseable {
             return Optional.of(
                     Problem.of(
                             Problem.Kind.WORKER_LOST,
-                            "This coordinator does not know where it is reached, so it can't relay; "
+                            "This coordinator does not know its own address, so it can't relay; "
                                     + "start it with --advertise."));
         }
         CallChannel previous;
@@ -92,7 +92,7 @@ public final class RelayManager implements AutoCloseable {
                     return Optional.of(
                             Problem.of(
                                     Problem.Kind.OVERLOADED,
-                                    "This coordinator relays to %d workers, as many as it takes."
+                                    "This coordinator already relays to the maximum of %d workers."
                                             .formatted(workers.size())));
                 }
                 worker = new RelayedWorker();
@@ -102,10 +102,11 @@ public final class RelayManager implements AutoCloseable {
             worker.channel = channel;
         }
         if (previous != null) {
-            previous.close(Problem.of(Problem.Kind.CANCELLED, "The worker opened another line."));
+            previous.close(
+                    Problem.of(Problem.Kind.CANCELLED, "The worker opened a new relay stream."));
         }
         leases.setRelayEndpoint(workerId, new RelayEndpoint(address, workerId).toString());
-        LOG.info("worker {} is reached through this coordinator", workerId);
+        LOG.info("worker {} is relayed through this coordinator", workerId);
         return Optional.empty();
     }
 
@@ -132,7 +133,7 @@ public final class RelayManager implements AutoCloseable {
             worker.pendingCalls.clear();
         }
         leases.setRelayEndpoint(workerId, "");
-        LOG.info("worker {} is not reached through this coordinator any more", workerId);
+        LOG.info("worker {} is no longer relayed through this coordinator", workerId);
         if (proxy != null) {
             proxy.close();
         }
@@ -179,7 +180,7 @@ public final class RelayManager implements AutoCloseable {
             tunnel.close(
                     Problem.of(
                             Problem.Kind.WORKER_LOST,
-                            "Worker %s did not take a relayed call within %d ms."
+                            "Worker %s did not accept a relayed call within %d ms."
                                     .formatted(
                                             target,
                                             time.stretch(RelayLimits.ACCEPT_TIMEOUT_MILLIS))));
@@ -197,7 +198,7 @@ public final class RelayManager implements AutoCloseable {
             return new ConnectResult.Refused(
                     Problem.of(
                             Problem.Kind.CANCELLED,
-                            "Nobody waits for call %s; the caller may have hung up."
+                            "Call %s is not pending; the caller may have hung up."
                                     .formatted(Long.toUnsignedString(callId))));
         }
         end.bind(tunnel);
@@ -230,7 +231,10 @@ public final class RelayManager implements AutoCloseable {
                 try {
                     proxy = LoopbackProxy.open(workerId, this);
                 } catch (IOException e) {
-                    LOG.warn("no door to worker {}: {}", workerId, e.getMessage());
+                    LOG.warn(
+                            "cannot open a loopback proxy for worker {}: {}",
+                            workerId,
+                            e.getMessage());
                     return Optional.empty();
                 }
                 worker.proxy = proxy;

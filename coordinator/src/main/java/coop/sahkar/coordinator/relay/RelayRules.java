@@ -62,14 +62,14 @@ public final class RelayRules {
     static Problem notRelayed(String target) {
         return Problem.of(
                 Problem.Kind.WORKER_LOST,
-                "Worker %s is not reached through this coordinator now; ask for a new route."
+                "Worker %s is not relayed through this coordinator now; ask for a new route."
                         .formatted(truncate(target)));
     }
 
     static Problem busy(String target, int tunnels) {
         return Problem.of(
                 Problem.Kind.OVERLOADED,
-                "Worker %s has %d relayed connections, as many as one may have; try again later."
+                "Worker %s has the maximum of %d relayed connections; try again later."
                         .formatted(truncate(target), tunnels));
     }
 

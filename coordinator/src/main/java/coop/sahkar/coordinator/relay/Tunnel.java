@@ -95,13 +95,13 @@ public final class Tunnel {
             return;
         }
         if (direction == null || !direction.requested) {
-            close(protocolError("sent before it was asked to"));
+            close(protocolError("sent data before it was requested"));
             return;
         }
         if (data.isEmpty() || data.size() > Limits.MAX_RELAY_CHUNK_BYTES) {
             close(
                     protocolError(
-                            "sent a piece of %d bytes; 1 to %d are allowed"
+                            "sent a chunk of %d bytes; 1 to %d are allowed"
                                     .formatted(data.size(), Limits.MAX_RELAY_CHUNK_BYTES)));
             return;
         }

@@ -39,8 +39,8 @@ public final class Coverage {
         for (Span span : spans) {
             parts.add(
                     span.length() == 1
-                            ? "block " + span.first()
-                            : "blocks %d to %d".formatted(span.first(), span.end() - 1));
+                            ? "layer " + span.first()
+                            : "layers %d to %d".formatted(span.first(), span.end() - 1));
         }
         if (parts.size() <= 1) {
             return String.join("", parts);

@@ -46,7 +46,7 @@ final class NotReadyReasons {
                             .toList();
             if (!awaited.isEmpty() && !connected.contains(assigned.getKey())) {
                 reasons.add(
-                        "Worker %s, which is to serve %s, is away."
+                        "Worker %s, which is assigned %s, is away."
                                 .formatted(assigned.getKey(), Coverage.describe(awaited)));
             }
         }
@@ -69,7 +69,7 @@ final class NotReadyReasons {
             case FETCHING ->
                     "Worker %s is fetching %s (%d %%).".formatted(workerId, layers, percent(shard));
             case LOADING -> "Worker %s is loading %s.".formatted(workerId, layers);
-            case DRAINING -> "Worker %s is giving up %s.".formatted(workerId, layers);
+            case DRAINING -> "Worker %s is draining %s.".formatted(workerId, layers);
             case FAILED ->
                     "Worker %s failed with %s: %s".formatted(workerId, layers, shard.failure());
             case SERVING -> "";

@@ -294,7 +294,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
                 tooSmall.isEmpty()
                         ? "The workers that are left for %s are full, or their parts do not fit together."
                                 .formatted(name)
-                        : "The workers that are left for %s of %s have less room than the %d tokens that this session may take."
+                        : "The workers that are left for %s of %s have less KV cache than the %d tokens that this session may need."
                                 .formatted(Coverage.describe(tooSmall), name, positions);
         return new Problem(Problem.Kind.OVERLOADED, message, "", RETRY_MILLIS);
     }

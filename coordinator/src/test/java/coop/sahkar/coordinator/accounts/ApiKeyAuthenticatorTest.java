@@ -194,7 +194,7 @@ class ApiKeyAuthenticatorTest {
         holdAPartEach("attic-pc", "cellar-pc");
         AssemblyService workers = desk.assembly();
         assertThatThrownBy(() -> workers.forget(host(), "attic-pc", true))
-                .hasMessageContainingAll("attic-pc is here", "sahkar drain");
+                .hasMessageContainingAll("attic-pc is online", "sahkar drain");
         forbidden(() -> workers.forget(known(null, null), "attic-pc", false));
         workers.forget(host(), "attic-pc", false);
         assertThat(log.state().workers()).containsOnlyKeys("cellar-pc");

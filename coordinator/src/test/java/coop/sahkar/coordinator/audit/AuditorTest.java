@@ -23,7 +23,7 @@ class AuditorTest {
             JudgedPool pool = new JudgedPool(3, seed);
             AuditCounts counts = audit(pool, 5_000, seed);
             assertThat(pool.excluded()).as("seed %s", seed).isEmpty();
-            assertThat(counts.outvoted()).as("they do differ").isPositive();
+            assertThat(counts.outvoted()).as("rounding differences occur").isPositive();
         }
     }
 
@@ -71,10 +71,10 @@ class AuditorTest {
         assertThat(pool.excluded()).isEmpty();
         assertThat(counts.outvoted()).isZero();
         if (copies == 1) {
-            assertThat(pool.asked).as("questions to chains that nothing replaces").isZero();
+            assertThat(pool.asked).as("probes of routes without an alternative").isZero();
         } else {
             assertThat(counts.lastInconclusiveReason())
-                    .contains("disagree, and nobody else holds those blocks");
+                    .contains("disagree, and no other worker holds those layers");
         }
     }
 

@@ -227,7 +227,7 @@ class GroupTest {
     private Node node(String id) {
         Node node = nodes.get(id);
         if (node == null) {
-            throw new AssertionError(id + " does not run");
+            throw new AssertionError(id + " is not running");
         }
         return node;
     }

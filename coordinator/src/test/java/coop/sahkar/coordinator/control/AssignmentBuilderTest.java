@@ -100,11 +100,13 @@ class AssignmentBuilderTest {
         apply(new PublishModel(LARGE, List.of("sahkar://desk:9000"), 0, 1));
         has("head", new HeldShard(LARGE.id(), HEAD), new HeldShard(SMALL.id(), new Span(0, 2)));
         has("tail", new HeldShard(LARGE.id(), new Span(2, 6)), new HeldShard("gone@1", HEAD));
-        assertThat(lastCopies("head")).as("the small one is on the web").containsExactly(HEAD);
+        assertThat(lastCopies("head"))
+                .as("the small model has an HTTP source")
+                .containsExactly(HEAD);
         assertThat(lastCopies("tail")).containsExactly(new Span(2, 6));
 
         has("near", new HeldShard(LARGE.id(), new Span(0, 2)));
-        assertThat(lastCopies("head")).as("two others have its blocks").isEmpty();
+        assertThat(lastCopies("head")).as("two other workers have its layers").isEmpty();
         presence.remove("tail");
         assertThat(lastCopies("head")).containsExactly(HEAD);
 

@@ -48,7 +48,7 @@ class ReachabilityProberTest {
         try (ReservedPort refusing = new ReservedPort()) {
             thread = dial("w", refusing.port());
             time.awaitSleepers(1);
-            assertThat(verdicts.getFirst()).get().asString().contains("nobody answers");
+            assertThat(verdicts.getFirst()).get().asString().contains("no response at");
             serve("w", refusing.port());
         }
         time.advance(Duration.ofMillis(ReachabilityProber.INITIAL_BACKOFF_MILLIS - 1));
@@ -63,7 +63,7 @@ class ReachabilityProberTest {
     void nobodyIsDialledInVainForEver() throws Exception {
         Thread thread = dial("w", serve("somebody-else", 0));
         time.awaitSleepers(1);
-        assertThat(verdicts.getFirst()).get().asString().contains("another worker answers");
+        assertThat(verdicts.getFirst()).get().asString().contains("another worker responds");
         wanted.set(false);
         time.advance(Duration.ofMillis(ReachabilityProber.INITIAL_BACKOFF_MILLIS));
         assertThat(thread.join(TestDefaults.HANG)).isTrue();

@@ -307,7 +307,7 @@ class RelayServiceTest {
                 dial(dialling("z", "b").setTicket(ticket(keys, NOW + 1, "z", "b"))),
                 "attached to this coordinator");
         assertEnds(
-                dial(dialling("b", "a")), "Worker a is not reached through this coordinator now");
+                dial(dialling("b", "a")), "Worker a is not relayed through this coordinator now");
     }
 
     @Test
@@ -318,11 +318,11 @@ class RelayServiceTest {
         RelayParty caller = dial(dialling("a", "b"));
         long call = line.next();
 
-        assertEnds(answer("c", call, true), "Nobody waits for call");
+        assertEnds(answer("c", call, true), "is not pending; the caller may have hung up");
         RelayParty called = answer("b", call, true);
         caller.say("x");
         await().until(() -> called.text().equals("x"));
-        assertEnds(answer("b", call, true), "Nobody waits for call");
+        assertEnds(answer("b", call, true), "is not pending; the caller may have hung up");
     }
 
     @Test
@@ -337,8 +337,8 @@ class RelayServiceTest {
         RelayParty twice = dial(dialling("a", "b"));
         RelayParty other = answer("b", line.next(), true);
         twice.call().onNext(RelayChunk.newBuilder().setDial(dialling("a", "b")).build());
-        assertEnds(twice, "dialled once");
-        assertEnds(other, "dialled once");
+        assertEnds(twice, "dialed only once");
+        assertEnds(other, "dialed only once");
         RelayParty huge = dial(dialling("a", "b"));
         RelayParty victim = answer("b", line.next(), true);
         huge.send(ByteString.copyFrom(new byte[Limits.MAX_RELAY_CHUNK_BYTES + 1]));
@@ -390,7 +390,7 @@ class RelayServiceTest {
             long bytes = round;
             await().pollInterval(Duration.ofMillis(1)).until(() -> awake.heardBytes.get() == bytes);
         }
-        assertThat(sent).as("pieces of 64 KiB taken from the caller").isLessThan(100);
+        assertThat(sent).as("chunks of 64 KiB accepted from the caller").isLessThan(100);
         assertThat(asleep.end).isNull();
     }
 
@@ -405,7 +405,7 @@ class RelayServiceTest {
         assertThat(desk.acceptCall("b", call, new SilentEnd()))
                 .isEqualTo(new ConnectResult.Connected());
         time.advance(Duration.ofMillis(1));
-        assertEnds(unheard, "did not take a relayed call");
+        assertEnds(unheard, "did not accept a relayed call");
     }
 
     @Test
@@ -416,7 +416,7 @@ class RelayServiceTest {
             assertThat(desk.connect("b", new SilentEnd())).isEqualTo(new ConnectResult.Connected());
             if (i == most) {
                 assertThat(desk.connect("b", new SilentEnd()))
-                        .as("a call that is not taken yet counts")
+                        .as("a pending call counts")
                         .isInstanceOf(ConnectResult.Refused.class);
             }
             assertThat(desk.acceptCall("b", line.next(), new SilentEnd()))

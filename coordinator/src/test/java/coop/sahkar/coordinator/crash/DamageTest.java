@@ -96,7 +96,7 @@ class DamageTest {
                 .isInstanceOf(LogUnavailableException.class)
                 .hasMessageContaining(copy.toString())
                 .hasMessageContaining("cannot be opened")
-                .hasMessageContaining("put back a copy");
+                .hasMessageContaining("restore a copy");
         assertThat(Files.readAllBytes(bad)).isEqualTo(damaged);
         Files.copy(file, bad, StandardCopyOption.REPLACE_EXISTING);
         try (RatisLog log = LogLife.open(copy)) {

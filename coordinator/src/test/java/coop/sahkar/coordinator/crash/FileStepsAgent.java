@@ -171,7 +171,7 @@ public final class FileStepsAgent {
                 out.putNextEntry(new JarEntry(name));
                 try (var in = one.getResourceAsStream("/" + name)) {
                     if (in == null) {
-                        throw new IOException(name + " is not there");
+                        throw new IOException(name + " is missing");
                     }
                     in.transferTo(out);
                 }

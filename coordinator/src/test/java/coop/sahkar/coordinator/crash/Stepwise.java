@@ -66,7 +66,7 @@ final class Stepwise {
     static Optional<String> obstacle() {
         return System.getProperty("os.name").equals("Linux")
                 ? Optional.empty()
-                : Optional.of("the classes of the JDK that change files are those of Linux");
+                : Optional.of("the instrumented JDK file classes are specific to Linux");
     }
 
     /**
@@ -140,7 +140,7 @@ final class Stepwise {
             throws IOException, InterruptedException {
         if (!process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)) {
             throw new IOException(
-                    "%s does not end: %s".formatted(program, Files.readString(errors())));
+                    "%s did not exit: %s".formatted(program, Files.readString(errors())));
         }
     }
 

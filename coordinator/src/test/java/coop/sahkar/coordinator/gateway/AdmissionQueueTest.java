@@ -32,7 +32,7 @@ class AdmissionQueueTest {
         List<String> order = List.of(served.split(" ", -1));
         for (String who : order) {
             assertThat(queue.position(waiter -> waiter.item().equals(who)))
-                    .as("the place that %s is told", who)
+                    .as("queue position of %s", who)
                     .isEqualTo(order.indexOf(who) + 1);
         }
         assertThat(serveAll(Set.of())).isEqualTo(served);
@@ -79,8 +79,8 @@ class AdmissionQueueTest {
         assertThat(queue.isOverLimit("b", 4)).isFalse();
         add("b1", "m");
         add("b2", "m");
-        assertThat(queue.isOverLimit("b", 4)).as("five where four may be").isTrue();
-        assertThat(queue.isOverLimit("c", 0)).as("nobody may wait").isTrue();
+        assertThat(queue.isOverLimit("b", 4)).as("five waiters with a limit of four").isTrue();
+        assertThat(queue.isOverLimit("c", 0)).as("queueing is disabled").isTrue();
     }
 
     @Test
@@ -100,7 +100,7 @@ class AdmissionQueueTest {
 
     @Test
     void saysWhenToComeBackFromTheRateOfLate() {
-        assertThat(queue.retryAfterMillis(0)).as("nothing known").isEqualTo(1_000);
+        assertThat(queue.retryAfterMillis(0)).as("no admissions yet").isEqualTo(1_000);
         for (int i = 0; i < 10; i++) {
             add("a" + i, "m");
             serve(queue.next(Set.of()));
@@ -111,7 +111,9 @@ class AdmissionQueueTest {
             add("b" + i, "m");
         }
         assertThat(queue.retryAfterMillis(nowMillis)).as("behind four").isEqualTo(10_000);
-        assertThat(queue.retryAfterMillis(nowMillis + 3_600_000)).as("a bound").isEqualTo(60_000);
+        assertThat(queue.retryAfterMillis(nowMillis + 3_600_000))
+                .as("the upper bound")
+                .isEqualTo(60_000);
     }
 
     /** Weights of the accounts a, b and c; turns of each among the first of many. */

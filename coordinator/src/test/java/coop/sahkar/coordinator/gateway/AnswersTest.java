@@ -242,7 +242,7 @@ class AnswersTest {
                 .contains("gen_ai_token_type=\"input\"")
                 .doesNotContain("secret");
         assertThat(page.replace("model=\"" + ScriptedPool.MODEL + "\"", ""))
-                .as("the model by the name that the pool has for it, and not elsewhere")
+                .as("the model name appears only as the model label")
                 .doesNotContain(ScriptedPool.NAME);
     }
 
@@ -348,7 +348,7 @@ class AnswersTest {
                 .containsExactly(4 + 256 + 10, 17 + 32 + 256 + 200, 17 + 32 + 256 + 512, 0);
         assertThat(head.requests)
                 .extracting(run -> run.getRequest().getMaxTokens())
-                .as("an answer whose length is not set has the policy's")
+                .as("a request without max_tokens gets the policy's default")
                 .containsExactly(10, ScriptedPool.ANSWER, 512);
     }
 

@@ -72,7 +72,7 @@ class AuditClientTest {
                 fixture.head(
                         "w1",
                         (_, call) -> call.out.onError(Status.UNAVAILABLE.asRuntimeException()));
-        assertSilence("w1 broke off");
+        assertSilence("w1 aborted the call");
         head.now((_, call) -> {
             call.started();
             call.out.onNext(
@@ -80,14 +80,14 @@ class AuditClientTest {
                             .setRerouted(Rerouted.getDefaultInstance())
                             .build());
         });
-        assertSilence("its route was mended");
+        assertSilence("its route was repaired");
         head.now((_, call) -> {
             for (int i = 0; i <= QUESTION.maxTokens(); i++) {
                 call.token(i, "more");
             }
             call.finished(FinishReason.FINISH_REASON_LENGTH, QUESTION.maxTokens());
         });
-        assertSilence("more than it was asked for");
+        assertSilence("more tokens than requested");
         assertThat(fixture.pool.released).hasSize(3);
     }
 

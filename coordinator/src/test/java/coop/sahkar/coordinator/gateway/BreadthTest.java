@@ -157,7 +157,7 @@ class BreadthTest {
         assertThat(caller.post("/tokenize", "{\"model\":\"gpt-9\",\"prompt\":\"x\"}").status())
                 .isEqualTo(404);
         assertThat(caller.post("/detokenize", "{\"tokens\":[-1]}").status()).isEqualTo(400);
-        assertThat(fixture.pool.released).as("no room is kept").isNotEmpty();
+        assertThat(fixture.pool.released).as("no capacity stays reserved").isNotEmpty();
     }
 
     @Test
@@ -165,7 +165,7 @@ class BreadthTest {
         fixture.head("a", ScriptedHead.saying("A"));
         Caller.Reply whole = caller.chat(GatewayFixture.chat(""));
         String label = whole.header("x-sahkar-route");
-        assertThat(label).as("to who shows no key").matches("[0-9a-f]{8};blocks=0-5");
+        assertThat(label).as("route header without an API key").matches("[0-9a-f]{8};blocks=0-5");
         HttpRequest keyed =
                 caller.request("/v1/chat/completions")
                         .header("content-type", "application/json")

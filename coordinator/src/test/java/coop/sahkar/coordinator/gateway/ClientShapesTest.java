@@ -256,7 +256,7 @@ class ClientShapesTest {
             Caller.Reply refused =
                     fixture.caller.post(path, body.formatted(file.formatted(noText)));
             assertThat(refused.status()).as(noText).isEqualTo(400);
-            assertThat(refused.body()).contains("a file of text");
+            assertThat(refused.body()).contains("must be text or a text file");
         }
     }
 

@@ -50,7 +50,7 @@ class DeskRoutesTest {
         JsonNode seen = get("/v1/proposals", bela).at("/data/0");
         assertThat(seen.get("yes").intValue()).isEqualTo(1);
         assertThat(seen.get("may_vote").booleanValue()).isTrue();
-        assertThat(seen.get("own_vote").isNull()).as("who voted how is not shown").isTrue();
+        assertThat(seen.get("own_vote").isNull()).as("other members' votes are hidden").isTrue();
 
         assertThat(seen.get("log_index").isNull()).isTrue();
         post(vote, bela, Map.of("in_favour", true));

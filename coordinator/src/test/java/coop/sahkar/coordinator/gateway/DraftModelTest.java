@@ -63,10 +63,10 @@ class DraftModelTest {
     @Test
     void othersAndOlderCoordinatorsKeepItFromBeingSaid() {
         assertThatThrownBy(() -> set(ScriptedPool.HOST_KEY, "large", "small"))
-                .hasMessageContaining("Not every coordinator of the pool knows this yet");
+                .hasMessageContaining("Not every coordinator of the pool supports this yet");
         fixture.pool.log.raise();
         assertThatThrownBy(() -> set("none", "large", "small"))
-                .hasMessageStartingWith("PERMISSION_DENIED: Only an operator says which model");
+                .hasMessageStartingWith("PERMISSION_DENIED: Only an operator sets a draft model");
         assertThat(drafts()).containsExactly("", "");
     }
 

@@ -99,7 +99,7 @@ class ElsewhereTest {
         head.now(ScriptedHead.saying("A ", "helper ", "works."));
         assertThat(resume(BODY, seen.getLast()).body())
                 .doesNotContain("works.")
-                .contains("computed once more it reads otherwise");
+                .contains("the regenerated text differs from what was sent");
     }
 
     @Test

@@ -170,7 +170,7 @@ class GenerationServiceTest {
         fixture.head("a", ScriptedHead.saying("x"));
         GenerateRequest prompt =
                 GenerateRequest.newBuilder().setModel(ScriptedPool.NAME).setPrompt("abc").build();
-        assertThat(stub.countTokens(prompt).getTokens()).as("with the first").isEqualTo(4);
+        assertThat(stub.countTokens(prompt).getTokens()).as("including BOS").isEqualTo(4);
         GenerateRequest nobody = prompt.toBuilder().setModel("nobody").build();
         assertThat(stub.countTokens(nobody).getProblem().getCode())
                 .isEqualTo(ProblemCode.PROBLEM_CODE_MODEL_NOT_FOUND);

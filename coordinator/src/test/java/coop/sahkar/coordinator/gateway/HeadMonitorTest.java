@@ -18,7 +18,7 @@ class HeadMonitorTest {
         }
         assertThat(watch.tryStartProbe(0, deadline - 1)).isFalse();
         assertThat(watch.tryStartProbe(0, deadline)).isTrue();
-        assertThat(watch.tryStartProbe(0, deadline + 1)).as("it is asked once").isFalse();
+        assertThat(watch.tryStartProbe(0, deadline + 1)).as("only one probe at a time").isFalse();
     }
 
     @Test

@@ -91,7 +91,9 @@ class InfillPrompterTest {
         assertThat(complete(CODE).status()).isEqualTo(200);
         int first = head.tokenized.size();
         assertThat(complete(CODE).status()).isEqualTo(200);
-        assertThat(head.tokenized.size() - first).as("both sides of the gap").isEqualTo(2);
+        assertThat(head.tokenized.size() - first)
+                .as("only the prefix and the suffix are tokenized")
+                .isEqualTo(2);
         assertThat(asked()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
     }
 
@@ -101,7 +103,7 @@ class InfillPrompterTest {
         assertThat(reply.status()).isEqualTo(400);
         assertThat(reply.json().at("/error/param").stringValue()).isEqualTo("suffix");
         assertThat(reply.json().at("/error/message").stringValue())
-                .contains("was not trained to fill in");
+                .contains("was not trained for fill-in-the-middle");
         assertThat(head.requests).isEmpty();
         assertThat(complete("\"prompt\":[1,2],\"suffix\":\"b\"").status()).isEqualTo(400);
         assertThat(complete(CODE + ",\"echo\":true").json().at("/error/param").stringValue())

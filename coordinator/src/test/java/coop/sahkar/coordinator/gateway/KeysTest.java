@@ -152,7 +152,7 @@ class KeysTest {
         int used = ScriptedHead.PROMPT_TOKENS + 2 * 2;
         await().until(() -> tokensToday(key) == used);
         assertThat(chat(key, ",\"n\":3").status())
-                .as("more than ever, but nobody else")
+                .as("above the limit, but the account's only request")
                 .isEqualTo(200);
     }
 

@@ -69,7 +69,7 @@ class PoolPageLoadTest {
             }
             long millis = fixture.time.monotonicMillis() - begun;
             assertThat(looks.get())
-                    .as("looks at the pool in %d ms", millis)
+                    .as("pool snapshots in %d ms", millis)
                     .isLessThanOrEqualTo((int) (2 * (millis / PoolMonitor.POLL_MILLIS + 2)));
             for (Browser browser : browsers) {
                 browser.close();
@@ -152,7 +152,7 @@ class PoolPageLoadTest {
         void read(ByteBuffer buffer) {
             try {
                 int count = channel.read(buffer.clear());
-                assertThat(count).as("the gateway hung up").isNotNegative();
+                assertThat(count).as("the gateway closed the connection").isNotNegative();
                 bytes += count;
             } catch (IOException e) {
                 throw new AssertionError(e);

@@ -84,7 +84,9 @@ class PrefixReuseTest {
         assertThat(conversations.take(trail("anna", chat("HiH", "ello", "And?")), 1)).isNull();
         HmacSecret other = new HmacSecret(new byte[] {4});
         assertThat(conversations.take(PrefixHasher.of(other, "anna", next), 1)).isNull();
-        assertThat(conversations.take(trail("anna", next), REST_MILLIS)).as("too late").isNull();
+        assertThat(conversations.take(trail("anna", next), REST_MILLIS))
+                .as("after expiry")
+                .isNull();
     }
 
     @Test
@@ -104,7 +106,7 @@ class PrefixReuseTest {
     void ofAPromptAndItsAnswerOnlyWholeLinksCount() {
         String link = "x".repeat(PromptPrefixHasher.CHUNK_BYTES);
         answered(1, prompt(link.substring(2)), "x");
-        assertThat(conversations.size()).as("too short to rest").isZero();
+        assertThat(conversations.size()).as("too short to cache").isZero();
         answered(2, prompt(link), "edited away");
         assertThat(conversations.take(trail("anna", prompt(link + " and on")), 1)).isNotNull();
         answered(

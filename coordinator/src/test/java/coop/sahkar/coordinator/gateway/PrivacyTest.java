@@ -16,7 +16,7 @@ import org.junit.jupiter.api.parallel.Isolated;
 import org.slf4j.LoggerFactory;
 
 /** Prompts and answers never reach a log, not even a verbose one, whatever happens to them. */
-@Isolated("it listens to all that is logged")
+@Isolated("captures all log output")
 class PrivacyTest {
     private static final String PROMPT = "marker-of-the-prompt";
     private static final String ANSWER = "marker-of-the-answer";

@@ -36,7 +36,7 @@ class ProgressEventsTest {
                                     .contains("\"state\":\"answering\"", "\"blocks\":[0,6]"))
                     .anySatisfy(frame -> assertThat(frame).contains("fine"));
             assertThat(fixture.caller.send(request(fixture, false)).frames())
-                    .as("who did not ask")
+                    .as("without requesting progress events")
                     .noneMatch(frame -> frame.contains("sahkar.progress"));
         }
     }

@@ -96,7 +96,7 @@ class SharedLimitsTest {
         time.pause(); // all requests fall into one rate window
         assertThat(let(key)).isEqualTo(12);
         assertThat(coordinators.stream().filter(c -> c.accessControl().usage().get().isPresent()))
-                .as("who counts")
+                .as("coordinators that track usage")
                 .hasSize(1);
         aStrangerMayNot();
     }

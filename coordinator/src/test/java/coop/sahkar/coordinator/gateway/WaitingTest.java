@@ -114,7 +114,7 @@ class WaitingTest {
             fresh.head("a", ScriptedHead.saying("fine"));
             fresh.pool.refusal = null;
             fresh.time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
-            assertThat(Caller.result(waits).body()).as("the one accepted").contains("fine");
+            assertThat(Caller.result(waits).body()).as("the queued request").contains("fine");
         }
     }
 

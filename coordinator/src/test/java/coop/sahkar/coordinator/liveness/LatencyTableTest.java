@@ -19,7 +19,9 @@ class LatencyTableTest {
         assertThat(table.between("a", "b", 1)).isEqualTo(new PathLatency(700, true, true));
         assertThat(table.between("b", "a", 1)).isEqualTo(new PathLatency(700, true, true));
         report("b", Map.of("a", 900), 1);
-        assertThat(table.between("b", "a", 1).micros()).as("its own counts first").isEqualTo(900);
+        assertThat(table.between("b", "a", 1).micros())
+                .as("a worker's own measurement takes precedence")
+                .isEqualTo(900);
     }
 
     @Test
@@ -57,7 +59,7 @@ class LatencyTableTest {
         }
         assertThatThrownBy(() -> table.onReport("a", many, 0))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessageContaining("at most 32");
+                .hasMessageContaining("the maximum is 32");
     }
 
     private void report(String worker, Map<String, Integer> micros, long nowMillis) {

@@ -81,7 +81,7 @@ class LeaseTableTest {
         table.onStreamClosed("w", table.attached("w", 2000), 2000);
         table.attached("new", 2000);
         assertThat(table.presence(List.of(), LEASE, GRACE, 2000)).isEmpty();
-        assertThat(at(2000).state()).as("as one never heard of").isEqualTo(State.AWAITED);
+        assertThat(at(2000).state()).as("like an unknown worker").isEqualTo(State.AWAITED);
         assertThat(table.presence(List.of("new"), LEASE, GRACE, 2000).values())
                 .extracting(WorkerPresence::state)
                 .containsExactly(State.CONNECTED);
@@ -107,7 +107,7 @@ class LeaseTableTest {
         assertThat(unreported(2200)).isEqualTo(new UnreportedLoad(2, 150));
         table.onReport("w", stream, 1, List.of(serving()), 2000 + Reservations.REPORT_LAG_MILLIS);
         assertThat(unreported(2300))
-                .as("the second may not be in it")
+                .as("the report may not include the second session")
                 .isEqualTo(new UnreportedLoad(1, 50));
         table.onReport("w", stream, 1, List.of(serving()), 3300);
         assertThat(unreported(3300)).isEqualTo(UnreportedLoad.NONE);

@@ -82,7 +82,8 @@ class PublicationManagerTest {
         awaitStep(id, Step.FETCHING);
         assertThat(now(id).modelId()).isEqualTo("large@1");
         assertThat(machine.offered).hasValue(1);
-        assertThatThrownBy(() -> publications.stop(id)).hasMessageContaining("can be withdrawn");
+        assertThatThrownBy(() -> publications.stop(id))
+                .hasMessageContaining("withdraw the model instead");
         ready = Optional.of(true);
         awaitStep(id, Step.SERVED);
         await().until(() -> machine.offered.get() == 0);

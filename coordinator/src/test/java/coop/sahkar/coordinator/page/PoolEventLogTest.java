@@ -22,7 +22,7 @@ class PoolEventLogTest {
     @Test
     void whoComesAndGoesIsTold() {
         diary.update(pool(worker("a").setPresent(true)), 1_000);
-        assertThat(diary.events()).as("who was there before").isEmpty();
+        assertThat(diary.events()).as("workers in the first snapshot").isEmpty();
         diary.update(pool(worker("a").setLeaving(true), worker("b").setPresent(true)), 2_000);
         assertThat(diary.sinceMillis("a")).isEqualTo(1_000);
         diary.update(pool(worker("a"), worker("b").setExcluded("wrong")), 3_000);

@@ -43,9 +43,7 @@ class ContextLimitsTest {
         int allowed = most();
         assertThat(allowed).isGreaterThan(64);
         holds("a", 0, 3, 64);
-        assertThat(most())
-                .as("nobody has the rest, and what it will be is open")
-                .isEqualTo(allowed);
+        assertThat(most()).as("no limit while some layers are unassigned").isEqualTo(allowed);
         holds("b", 3, 6, 32);
         assertThat(most()).isEqualTo(32);
         holds("c", 3, 6, 64);

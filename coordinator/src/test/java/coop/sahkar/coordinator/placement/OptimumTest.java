@@ -133,7 +133,7 @@ class OptimumTest {
                     view.workers().stream().map(w -> w.serving(placement.of(w.id()))).toList();
             view = new PlanInput(workers, view.models(), placement, KV, KV);
         }
-        throw new AssertionError("does not come to rest: " + view);
+        throw new AssertionError("does not converge: " + view);
     }
 
     /** The pool when a worker has gone and all others serve what they were given. */

@@ -61,7 +61,7 @@ class PlannerTest {
     void cutsOnlyAtTheGrain() {
         Plan plan = plan(Placement.EMPTY, List.of(model("m", 8, 3, 4)), equal("a", "b", "c"));
         assertThat(spans(plan)).contains("a [0, 4)", "c [4, 8)");
-        assertThat(model("m", 8, 3, 4).minStages()).as("all that can be had").isEqualTo(2);
+        assertThat(model("m", 8, 3, 4).minStages()).as("the most stages possible").isEqualTo(2);
     }
 
     @Test
@@ -210,7 +210,7 @@ class PlannerTest {
         assertThat(without.assignments()).isEqualTo(whole.assignments());
         assertThat(without.shortfalls().get(SIX.id()))
                 .isEqualTo(
-                        "six waits for workers that hold blocks 2 to 3: no worker here serves them"
+                        "six waits for workers that hold layers 2 to 3: no online worker serves them"
                                 + " and no publisher offers them. Start those workers again, or"
                                 + " publish the file again.");
         Plan nobody = plan(whole, List.of(model), List.of());
@@ -369,7 +369,7 @@ class PlannerTest {
         Plan none = plan(Placement.EMPTY, List.of(SIX), List.of());
         assertThat(none.shortfalls().get(SIX.id()))
                 .isEqualTo(
-                        "six waits for workers: none is here. Start one with \"sahkar worker\".");
+                        "six waits for workers: none is online. Start one with \"sahkar worker\".");
         Plan small = plan(Placement.EMPTY, List.of(SIX), List.of(worker("a", 500_000, MB)));
         assertThat(small.shortfalls().get(SIX.id()))
                 .startsWith(
@@ -392,7 +392,7 @@ class PlannerTest {
         assertThat(none.assignments()).isEmpty();
         assertThat(none.shortfalls().get(SIX.id()))
                 .isEqualTo(
-                        "six needs llama.cpp v0.5 or newer, which no worker here has. Start one"
+                        "six needs llama.cpp v0.5 or newer, which no online worker has. Start one"
                                 + " with \"sahkar worker --llama DIR\".");
         List<PlanWorker> mixed = new ArrayList<>(equal("a", "b"));
         mixed.add(new PlanWorker("c", 100 * MB, MB, LlamaRelease.V0_5));

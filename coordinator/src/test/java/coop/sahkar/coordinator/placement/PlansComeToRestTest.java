@@ -91,7 +91,7 @@ class PlansComeToRestTest {
             }
             placement = next;
         }
-        throw new AssertionError(what + " does not come to rest: " + placement);
+        throw new AssertionError(what + " does not converge: " + placement);
     }
 
     /** Each has served another part before, and kept it on its disk. */
@@ -107,7 +107,7 @@ class PlansComeToRestTest {
                         .toList();
         Plan without = plan(whole, List.of(model), left);
         assertThat(without.shortfalls()).isEmpty();
-        Placement mended = rest("what is left", whole, List.of(model), left);
+        Placement mended = rest("the remaining pool", whole, List.of(model), left);
         assertThat(mended.assignments()).containsOnlyKeys("a", "c");
     }
 }

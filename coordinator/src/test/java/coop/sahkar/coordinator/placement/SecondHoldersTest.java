@@ -53,7 +53,9 @@ class SecondHoldersTest {
     void everyPartHasTwoHolders() {
         Plan plan = settled(workers(880, "a", "b", "c", "d", "e"));
         assertThat(holders(plan)).hasSize(3).allSatisfy((_, ids) -> assertThat(ids).hasSize(2));
-        assertThat(cells(plan)).as("room for the longest session").allMatch(cells -> cells >= 8192);
+        assertThat(cells(plan))
+                .as("KV cache for the longest session")
+                .allMatch(cells -> cells >= 8192);
     }
 
     @Test
@@ -117,7 +119,7 @@ class SecondHoldersTest {
             }
             current = new Placement(step, step - 1, plan.assignments());
         }
-        throw new AssertionError("it does not settle: " + current);
+        throw new AssertionError("the placement does not converge: " + current);
     }
 
     private static Plan plan(PlanModel model, List<PlanWorker> workers, Placement current) {

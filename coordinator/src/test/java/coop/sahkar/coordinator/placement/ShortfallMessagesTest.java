@@ -23,7 +23,7 @@ class ShortfallMessagesTest {
         assertThat(lost(told, here, equal("a"))).isEmpty();
         assertThat(plan(told, List.of(gone), equal("a")).shortfalls()).isEmpty();
         assertThat(lost(told, gone, equal("a")).get(here.id()))
-                .contains("blocks 0 to 5", "no publisher offers them", "publish the file again");
+                .contains("layers 0 to 5", "no publisher offers them", "publish the file again");
         assertThat(lost(told, gone, serving(told, equal("a")))).isEmpty();
     }
 

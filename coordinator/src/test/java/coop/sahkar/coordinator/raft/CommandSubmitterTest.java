@@ -17,7 +17,7 @@ class CommandSubmitterTest {
         assertThatThrownBy(
                         () -> CommandSubmitter.await(closed, new CompletableFuture<>(), 1000, 1000))
                 .isInstanceOf(LogUnavailableException.class)
-                .hasMessageContaining("cannot agree")
+                .hasMessageContaining("have no quorum")
                 .hasMessageNotContainingAny("SlidingWindow", "apache");
     }
 }

@@ -134,7 +134,7 @@ class EncryptedLogTest {
                                 if (socket.getInputStream().read() >= 0) {
                                     return;
                                 }
-                                throw new IOException("hung up");
+                                throw new IOException("connection closed");
                             }
                         })
                 .isInstanceOf(IOException.class)

@@ -62,7 +62,7 @@ class ThreeNodesTest {
             String through = "c" + (1 + i % 3);
             register("r" + i, through);
             assertThat(node(through).state().workers())
-                    .as("%s has what it was told is written", through)
+                    .as("%s reads its own write", through)
                     .containsKey("r" + i);
         }
         assertThat(node("c1").propose(new AnnounceCoordinator(LEVEL))).isEmpty();
@@ -70,7 +70,7 @@ class ThreeNodesTest {
         for (int i = 0; i < WRITES; i++) {
             register("q" + i, "c" + (1 + i % 3));
             assertThat(node("c" + (1 + (i + 1) % 3)).latest().workers())
-                    .as("read elsewhere, right after")
+                    .as("another node reads the write immediately")
                     .containsKey("q" + i);
         }
         time.jump(Duration.ofHours(1));

@@ -115,13 +115,13 @@ class TunnelTest {
 
         tunnel.onChunk(caller, bytes(1));
         tunnel.onChunk(worker, bytes(1));
-        assertThat(caller.asked).as("no second piece from the caller").isEqualTo(1);
+        assertThat(caller.asked).as("no second chunk is requested from the caller").isEqualTo(1);
         assertThat(worker.asked).isEqualTo(2);
 
         worker.ready = true;
         tunnel.onReady(worker);
         tunnel.onReady(worker);
-        assertThat(caller.asked).as("asked once, however often it is ready").isEqualTo(2);
+        assertThat(caller.asked).as("one request despite repeated onReady calls").isEqualTo(2);
     }
 
     @Test
@@ -145,7 +145,7 @@ class TunnelTest {
         tunnel.onChunk(caller, bytes(1));
 
         assertThat(worker.sent).hasSize(1);
-        assertCutOff("before it was asked");
+        assertCutOff("before it was requested");
     }
 
     @Test

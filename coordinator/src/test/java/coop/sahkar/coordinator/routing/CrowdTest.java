@@ -48,7 +48,7 @@ class CrowdTest {
 
     @Test
     void gathersWhereItsBatchesAreWidestOnTheSameComputers() {
-        assertThat(heads()).as("heads of %d answers", SESSIONS).hasSize(1);
+        assertThat(heads()).as("heads of %d sessions", SESSIONS).hasSize(1);
     }
 
     @Test

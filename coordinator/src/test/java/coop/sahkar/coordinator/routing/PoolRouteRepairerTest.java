@@ -160,7 +160,7 @@ class PoolRouteRepairerTest {
         leases.onStreamClosed("b", behind, NOW);
         assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
                 .isEqualTo(
-                        "No other worker serves blocks 3 to 5 of m now. Worker b, which is to serve blocks 3 to 5, is away.");
+                        "No other worker serves layers 3 to 5 of m now. Worker b, which is assigned layers 3 to 5, is away.");
     }
 
     @Test
@@ -168,7 +168,7 @@ class PoolRouteRepairerTest {
         holds("c", new Span(3, 6), 64);
         assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE)))
                 .isEqualTo(
-                        "The workers that are left for blocks 3 to 5 of m have less room than the 100 tokens that this session may take.");
+                        "The workers that are left for layers 3 to 5 of m have less KV cache than the 100 tokens that this session may need.");
     }
 
     private static String why(RouteResult answer) {

@@ -46,7 +46,7 @@ class RepairLogTest {
     @Test
     void aHeadThatWasGivenUpIsToldApartFromTheOneThatTookOver() {
         begin(SESSION, 17);
-        assertThat(log.isSuperseded(SESSION, 2)).as("asked for by the head of epoch 1").isTrue();
+        assertThat(log.isSuperseded(SESSION, 2)).as("requested by the head of epoch 1").isTrue();
         assertThat(log.isSuperseded(SESSION, 17)).as("the same repair").isFalse();
         assertThat(log.isSuperseded(SESSION, 18)).as("by the head of epoch 17").isFalse();
         assertThat(log.isSuperseded(new SessionId(1, 2), 2)).isFalse();

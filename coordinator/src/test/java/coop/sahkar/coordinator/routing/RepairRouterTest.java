@@ -71,7 +71,7 @@ class RepairRouterTest {
         assertThat(repair(both, true, List.of(A, C), all)).isEqualTo("a a c");
         StageOffer far = offer("b", 2, 4, 900_000, 64);
         assertThat(repair(both, true, List.of(A, C), all[0], all[1], all[2], far))
-                .as("who stands in no route yet, however slow")
+                .as("a worker outside the route is preferred, however slow")
                 .isEqualTo("a b c");
     }
 

@@ -75,7 +75,7 @@ class RouterTest {
         assertThat(through(offers, (from, to) -> way(from, to, "h near", "near h")))
                 .isEqualTo("h near");
         assertThat(through(offers, (from, to) -> way(from, to, "h near", "h far", "far h")))
-                .as("the way back of near is long")
+                .as("the return link from near is slow")
                 .isEqualTo("h far");
     }
 
@@ -190,7 +190,7 @@ class RouterTest {
     void namesMissingBlocks() {
         List<Span> missing = Coverage.missing(8, List.of(new Span(1, 3), new Span(4, 6)));
         assertThat(missing).containsExactly(new Span(0, 1), new Span(3, 4), new Span(6, 8));
-        assertThat(Coverage.describe(missing)).isEqualTo("block 0, block 3 and blocks 6 to 7");
+        assertThat(Coverage.describe(missing)).isEqualTo("layer 0, layer 3 and layers 6 to 7");
     }
 
     private static void checkTiles(List<StageOffer> route) {

@@ -140,7 +140,9 @@ class TransitionTest {
         assertThat(state.accountOf("w1")).isEqualTo(AccountName.COMMONS).isNotEqualTo(own);
         accept(new ForgetWorker("w1"));
         accept(new RegisterWorker(Fixtures.worker("w1", 1 << 20, 1)));
-        assertThat(state.accountOf("w1")).as("forgotten meanwhile").isEqualTo(AccountName.COMMONS);
+        assertThat(state.accountOf("w1"))
+                .as("still excluded after it was forgotten")
+                .isEqualTo(AccountName.COMMONS);
 
         accept(new ReadmitWorker("w1"));
         assertThat(state.members().excluded()).isEmpty();
@@ -203,14 +205,14 @@ class TransitionTest {
     void refusesManifestsThatLie() {
         refuseManifest(m -> m.setName("no spaces"), "the name must be");
         refuseManifest(m -> m.clearDigest(), "the digest must be");
-        refuseManifest(m -> m.setBlockCount(7), "block 6 has no tensor");
+        refuseManifest(m -> m.setBlockCount(7), "layer 6 has no tensor");
         refuseManifest(m -> m.setBlockCount(5), "beyond the last");
         refuseManifest(m -> m.setBlockCount(0), "block_count is 0");
         refuseManifest(m -> m.setGrain(0), "grain is 0");
         refuseManifest(m -> m.setFileBytes(2000), "lies outside the file");
         refuseManifest(m -> m.setKvBytesPerPositionPerBlock(-1), "kv_bytes_per_position");
         refuseManifest(m -> m.removeTensors(0), "token_embd.weight is missing");
-        refuseManifest(m -> m.addTensors(m.getTensors(1)), "stands in it twice");
+        refuseManifest(m -> m.addTensors(m.getTensors(1)), "appears twice");
         refuseManifest(
                 m -> m.getTensorsBuilder(1).getDataBuilder().setBytes(16),
                 "claims 16 bytes, its shape and type give 16384");

@@ -54,7 +54,7 @@ class UsageBufferTest {
         assertThat(book.nextBatch(0, 20)).isEqualTo(first);
         book.onBatchDone();
         UsageBatch second = book.nextBatch(0, 30).orElseThrow();
-        assertThat(second.sequence()).as("the log is known late here").isEqualTo(2);
+        assertThat(second.sequence()).as("the local view of the log is stale").isEqualTo(2);
         assertThat(second.payers()).containsEntry("alice", new Work(0, 12));
     }
 

@@ -109,7 +109,7 @@ public record BenchReport(
                         "middle half",
                         "pairs");
         concurrency.row(sessions.cells("chain, tok/s"));
-        Table memory = new Table("worker", "shard MB", "KV MB", "resident MB", "beyond both MB");
+        Table memory = new Table("worker", "shard MB", "KV MB", "resident MB", "overhead MB");
         for (WorkerMemory worker : workers) {
             long overhead = worker.residentBytes() - worker.shardBytes() - worker.kvBytes();
             memory.row(

@@ -82,7 +82,7 @@ public final class CoordinatorFaultBench {
             GenerationLoad load =
                     new GenerationLoad(clients, pool.modelId(), concurrency, tokens, step);
             load.start();
-            step.accept("answers without kills, to know their texts");
+            step.accept("generating baseline completions without kills");
             awaitCompletions(load, campaign.baselineCompletions());
             load.enterPhase(GenerationLoad.Phase.CONTROL);
             awaitCompletions(load, campaign.controlCompletions());
@@ -96,13 +96,13 @@ public final class CoordinatorFaultBench {
             GenerationLoad.PhaseResult underFaults = load.stop();
             commands.stop();
             long elections = highestTerm() - term;
-            step.accept("comparing the books with what was generated");
+            step.accept("comparing the ledger with what was generated");
             UsageChecker.Comparison ledger =
                     usage.compare(
                             load.startedCompletions(),
                             load.receivedTokens(),
                             (long) done * concurrency);
-            step.accept("judging answers in other words");
+            step.accept("verifying diverged completions");
             CompletionVerifier verifier =
                     new CompletionVerifier(pool.channel(pool.ids().getFirst()));
             return new CoordinatorFaultReport(
@@ -170,7 +170,7 @@ public final class CoordinatorFaultBench {
         while (!load.hasCompleted(completions)) {
             if (System.nanoTime() > deadline) {
                 throw new BenchException(
-                        "The readers did not get %d answers each in %d s."
+                        "The clients did not get %d completions each in %d s."
                                 .formatted(completions, WARM_UP_TIMEOUT_SECONDS));
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
@@ -188,13 +188,13 @@ public final class CoordinatorFaultBench {
             String leader = pool.leader();
             long startNanos = System.nanoTime();
             pool.remove(leader.isEmpty() ? pool.ids().getFirst() : leader);
-            reportChange(leader + ", which led, is removed", startNanos, commands);
+            reportChange(leader + ", the leader, was removed", startNanos, commands);
         }
     }
 
     private void reportChange(String change, long startNanos, LogWriteProbe commands) {
         step.accept(
-                "%s, in %.0f ms; the slowest command until now took %.0f ms"
+                "%s, in %.0f ms; the slowest command so far took %.0f ms"
                         .formatted(
                                 change,
                                 (System.nanoTime() - startNanos) / 1e6,
@@ -233,7 +233,7 @@ public final class CoordinatorFaultBench {
                                 total,
                                 target,
                                 target.equals(leader)
-                                        ? ", which led; a new leader after %.0f ms"
+                                        ? " (the leader); a new leader after %.0f ms"
                                                 .formatted(election)
                                         : "",
                                 recovery));

@@ -81,15 +81,15 @@ public record CoordinatorFaultReport(
     public String table() {
         Table table = new Table("MILLISECONDS", "P50", "P95", "P99", "LONGEST", "OF");
         addRow(table, "until a new leader is known", electionMillis);
-        addRow(table, "until a killed one serves again", recoveryMillis);
-        addRow(table, "longest pause of each answer", underFaults.pauseMillis());
+        addRow(table, "until a killed coordinator serves again", recoveryMillis);
+        addRow(table, "longest pause of each completion", underFaults.pauseMillis());
         addRow(table, "until a command is acknowledged", commands.waitMillis());
-        return ("%d coordinators, %d readers at once, %d killed, %d of them the leader; %d terms began%n"
-                        + "answers: %d whole, %d broken, %d with a token missing or doubled%n"
-                        + "in other words: %d of them, and of %d undisturbed ones %d; the tokens where %d of these part%n"
-                        + "  from the known ones have logits that are at most %.3f apart (median %.3f), %d had a token that the model would not have chosen%n"
-                        + "commands: %d acknowledged, %d of them lost, %d tries in vain, at most %.0f ms without one%n"
-                        + "usage: %d batches, %d doubled; %.4f of what was generated is posted%n%n%s")
+        return ("%d coordinators, %d concurrent clients, %d killed, %d of them the leader; %d terms began%n"
+                        + "completions: %d finished, %d failed, %d with a token missing or duplicated%n"
+                        + "diverged: %d of them (without faults: of %d, %d); at the divergence of the %d that were verified,%n"
+                        + "  the logit gap is at most %.3f (median %.3f); %d had a token that the model would not have chosen%n"
+                        + "commands: %d acknowledged, %d of them lost, %d failed attempts, longest gap %.0f ms%n"
+                        + "usage: %d batches, %d duplicated; %.4f of what was generated is posted%n%n%s")
                 .formatted(
                         coordinators,
                         concurrency,

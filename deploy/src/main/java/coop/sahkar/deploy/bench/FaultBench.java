@@ -172,7 +172,7 @@ public final class FaultBench implements AutoCloseable {
         int baselineTokens = baseline.positions().size();
         if (baselineTokens < 4) {
             throw new BenchException(
-                    "The model ends its answer after %d tokens; there is no middle to strike in."
+                    "The model stops after %d tokens, which is too short to inject a fault midway."
                             .formatted(baselineTokens));
         }
         List<FaultReport.Trial> trials = new ArrayList<>();
@@ -218,20 +218,20 @@ public final class FaultBench implements AutoCloseable {
     private static String describe(FaultReport.Trial trial) {
         StringBuilder text = new StringBuilder();
         text.append(
-                "stage %d after %d tokens, noticed in %.0f ms, pause %.0f ms"
+                "stage %d after %d tokens, detected in %.0f ms, pause %.0f ms"
                         .formatted(
                                 trial.stage(),
                                 trial.afterTokens(),
                                 trial.detectionMillis(),
                                 trial.pauseMillis()));
         if (trial.survivorRows() > RECOMPUTED_ROWS_THRESHOLD) {
-            text.append(", %d rows again".formatted(trial.survivorRows()));
+            text.append(", %d rows recomputed".formatted(trial.survivorRows()));
         }
-        text.append(trial.hadEffect() ? "" : ", too late to be felt");
+        text.append(trial.hadEffect() ? "" : ", too late to have an effect");
         if (!(trial.verdict() instanceof Verdict.Same)) {
-            text.append(", it ").append(trial.verdict().describe());
+            text.append(", the text ").append(trial.verdict().describe());
         }
-        text.append(trial.finished() && trial.exactlyOnce() ? "" : ", not whole");
+        text.append(trial.finished() && trial.exactlyOnce() ? "" : ", incomplete");
         return text.toString();
     }
 
@@ -368,7 +368,7 @@ public final class FaultBench implements AutoCloseable {
             }
             completion = Optional.of(stream.completion());
         } catch (InferenceException e) {
-            step.accept("an answer failed: " + e.getMessage());
+            step.accept("a generation failed: " + e.getMessage());
         }
         return new Generation(completion, positions, gaps);
     }

@@ -96,7 +96,8 @@ public record FaultReport(
 
     /** Formats the report for the terminal. */
     public String table() {
-        List<String> headers = new ArrayList<>(List.of("struck", "answers", "finished", "equal"));
+        List<String> headers =
+                new ArrayList<>(List.of("target", "completions", "finished", "equal"));
         for (Metric metric : METRICS) {
             headers.addAll(List.of(metric.name() + " p50", "p95", "max"));
         }
@@ -106,13 +107,13 @@ public record FaultReport(
         }
         addRow(table, "all", trials);
         return """
-        %d answers struck (%s) at %d tokens of prompt; longest pause of the unbroken answer: %.0f ms
-        (%d more blows came when all tokens were made, and are not counted)
+        %d faults injected (%s) with %d prompt tokens; longest pause of the baseline: %.0f ms
+        (%d more faults came after all tokens were generated, and are not counted)
         each token exactly once: %d of %d
-        in other words, from a token on where two were nearly even: %d, even to %.2f at the median and %.2f at most
+        diverged at a near tie: %d, logit gap %.2f at the median and %.2f at most
         with a token that the model would not have chosen: %d
-        rows computed again, in the mean: %.1f by the stages that stayed, %.1f by those in a lost one's place
-        milliseconds, from the last token before the blow to the first after it:
+        mean rows recomputed: %.1f by surviving stages, %.1f by replacement stages
+        milliseconds from the last token before the fault to the first after it:
 
         %s\
         """

@@ -65,18 +65,20 @@ public final class GatewayBench implements AutoCloseable {
     public GatewayReport run() throws IOException, InterruptedException {
         progress.accept("warming up");
         measureStreams(plan.connections(), Math.min(WARM_UP_TOKENS, plan.tokens()));
-        progress.accept("one reader");
+        progress.accept("one client");
         GatewayReport.Latencies single = measureStreams(1, plan.tokens());
-        progress.accept("%,d readers".formatted(plan.connections()));
+        progress.accept("%,d clients".formatted(plan.connections()));
         long perStream = heapPerStream();
         GatewayReport.Latencies concurrent = measureStreams(plan.connections(), plan.tokens());
-        progress.accept("the same beside %,d that take nothing".formatted(plan.slowClients()));
+        progress.accept("the same with %,d stalled clients".formatted(plan.slowClients()));
         long idleHeapBytes = liveHeapBytes();
         GatewayReport.Latencies withSlow;
         long perSlow;
         try (SseClients stalled = new SseClients(address, plan.tokens())) {
             stalled.startStalled(plan.slowClients());
-            await("the slow readers' answers begin", () -> head.openCalls() == plan.slowClients());
+            await(
+                    "the stalled clients' responses to start",
+                    () -> head.openCalls() == plan.slowClients());
             awaitBackpressure();
             withSlow = measureStreams(plan.connections(), plan.tokens());
             perSlow =
@@ -85,7 +87,7 @@ public final class GatewayBench implements AutoCloseable {
                             : (liveHeapBytes() - idleHeapBytes) / plan.slowClients();
         }
         await(
-                "what was left is given back",
+                "all streams and routes to be released",
                 () -> head.openCalls() == 0 && pool.routesInUse() == 0);
         long pid = ProcessHandle.current().pid();
         return new GatewayReport(
@@ -111,7 +113,10 @@ public final class GatewayBench implements AutoCloseable {
             long millis =
                     BASE_TIMEOUT_MILLIS
                             + TIMEOUT_MULTIPLIER * 1_000L * tokens / plan.tokensPerSecond();
-            await(count + " answers end", millis, () -> clients.completedOrFailed() == count);
+            await(
+                    count + " responses to finish",
+                    millis,
+                    () -> clients.completedOrFailed() == count);
             errors.addAll(clients.failures());
             return GatewayReport.Latencies.of(clients.completed(), clients.delayNanos());
         }
@@ -122,11 +127,11 @@ public final class GatewayBench implements AutoCloseable {
         long before = liveHeapBytes();
         try (SseClients clients = new SseClients(address, plan.tokens())) {
             clients.startReading(plan.connections());
-            await("the answers begin", () -> clients.startedOrFailed() == plan.connections());
+            await("the responses to start", () -> clients.startedOrFailed() == plan.connections());
             errors.addAll(clients.failures());
             return Math.max(0, liveHeapBytes() - before) / plan.connections();
         } finally {
-            await("they are given up", () -> head.openCalls() == 0);
+            await("the responses to be cancelled", () -> head.openCalls() == 0);
         }
     }
 
@@ -138,7 +143,7 @@ public final class GatewayBench implements AutoCloseable {
                         + TimeUnit.MILLISECONDS.toNanos(pool.time().stretch(BASE_TIMEOUT_MILLIS));
         while (before != maxBufferedBytes()) {
             if (System.nanoTime() - deadline > 0) {
-                errors.add("slow readers were not held back");
+                errors.add("stalled clients caused no backpressure");
                 return;
             }
             before = maxBufferedBytes();
@@ -161,7 +166,8 @@ public final class GatewayBench implements AutoCloseable {
         while (!condition.getAsBoolean()) {
             if (System.nanoTime() - deadline > 0) {
                 errors.add(
-                        "after %d s it did not come that %s".formatted(millis / 1000, description));
+                        "timed out after %d s waiting for %s"
+                                .formatted(millis / 1000, description));
                 return;
             }
             Thread.sleep(POLL_MILLIS);

@@ -76,23 +76,25 @@ public record GatewayReport(
     public String table() {
         Table latencies =
                 new Table(
-                        "readers", "whole answers", "tokens", "p50, ms", "p99, ms", "slowest, ms");
+                        "clients",
+                        "complete responses",
+                        "tokens",
+                        "p50, ms",
+                        "p99, ms",
+                        "slowest, ms");
         addRow(latencies, "1", alone);
         addRow(latencies, "%,d".formatted(connections), many);
-        addRow(
-                latencies,
-                "%,d beside %,d that take nothing".formatted(connections, slow),
-                besideSlow);
+        addRow(latencies, "%,d plus %,d stalled".formatted(connections, slow), besideSlow);
         StringBuilder text = new StringBuilder();
         text.append(
-                "From the head that sends a token to the reader that has it, %d a second each:%n%n%s%n"
+                "Token latency from head to client, at %d tokens per second per stream:%n%n%s%n"
                         .formatted(perSecond, latencies));
-        appendLine(text, "live heap for each open stream", heapPerStreamBytes / 1024.0, "kB");
-        appendLine(text, "the same for one that takes nothing", heapPerSlowBytes / 1024.0, "kB");
-        appendLine(text, "text held back by it, at most", heldBackBytes / 1024.0, "kB");
-        appendLine(text, "memory of the process", residentBytes / 1e6, "MB");
-        appendLine(text, "the most it was", peakResidentBytes / 1e6, "MB");
-        appendLine(text, "heads taken for lost", suspicions, "");
+        appendLine(text, "live heap per open stream", heapPerStreamBytes / 1024.0, "kB");
+        appendLine(text, "live heap per stalled stream", heapPerSlowBytes / 1024.0, "kB");
+        appendLine(text, "max text buffered per stalled stream", heldBackBytes / 1024.0, "kB");
+        appendLine(text, "resident memory", residentBytes / 1e6, "MB");
+        appendLine(text, "peak resident memory", peakResidentBytes / 1e6, "MB");
+        appendLine(text, "heads wrongly considered lost", suspicions, "");
         appendLine(text, "faults", faults.size(), "");
         faults.forEach(error -> text.append("  ").append(error).append('\n'));
         return text.toString();

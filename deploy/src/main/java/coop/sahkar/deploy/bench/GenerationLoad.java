@@ -239,7 +239,8 @@ final class GenerationLoad {
         count(tokenCount);
         if (counters.failed <= MAX_REPORTED_FAILURES) {
             step.accept(
-                    "an answer failed after %d tokens: %s".formatted(tokenCount, e.getMessage()));
+                    "a generation failed after %d tokens: %s"
+                            .formatted(tokenCount, e.getMessage()));
         }
     }
 

@@ -47,7 +47,7 @@ final class HistoryRecorder {
     synchronized void add(String register, Operation operation) {
         History history = registers.get(register);
         if (history == null) {
-            throw new IllegalArgumentException("no register is called " + register);
+            throw new IllegalArgumentException("unknown register " + register);
         }
         history.operations().add(operation);
         if (operation.acknowledged() && !(operation.action() instanceof RegisterAction.Read)) {
@@ -95,7 +95,7 @@ final class HistoryRecorder {
                 undecided++;
             } else if (verdict == Verdict.NO) {
                 violations.add(
-                        "%s, %s at first:%n%s"
+                        "%s, initially %s:%n%s"
                                 .formatted(
                                         register.getKey(),
                                         initial.isEmpty() ? "unset" : initial,

@@ -75,7 +75,8 @@ final class InProcessPipeline implements AutoCloseable {
             case ShardTensor.Copy(var source, _) -> {
                 GgufTensor tensor =
                         file.tensor(source.name())
-                                .orElseThrow(() -> new GgufException(source.name() + " is gone"));
+                                .orElseThrow(
+                                        () -> new GgufException(source.name() + " is missing"));
                 into.put(file.data(tensor).asSlice(offset, into.remaining()).asByteBuffer());
                 yield true;
             }
@@ -96,7 +97,7 @@ final class InProcessPipeline implements AutoCloseable {
      * @return tokens per second from the first token to the last
      */
     double decode(int tokens) throws InterruptedException {
-        return execute(requireNonNull(prefilled, "no prompt was computed").decode(tokens));
+        return execute(requireNonNull(prefilled, "no prompt was prefilled").decode(tokens));
     }
 
     private double execute(PipelineRun run) throws InterruptedException {

@@ -117,16 +117,16 @@ public final class LogBench implements AutoCloseable {
     /** Registers the workers, then runs each phase for the planned duration. */
     public LogReport run() {
         try {
-            progress.accept("filling the state with %,d workers".formatted(plan.workers()));
+            progress.accept("registering %,d workers".formatted(plan.workers()));
             propose(0, new PublishModel(model, List.of("sahkar://127.0.0.1:1"), 1, 1));
             registerWorkers();
             List<LogReport.CommandStats> maxRate = new ArrayList<>();
             List<LogReport.CommandStats> requiredRate = new ArrayList<>();
-            progress.accept("writing each kind of command as fast as it goes");
+            progress.accept("writing each kind of command at the maximum rate");
             for (Load load : loads()) {
                 maxRate.add(write(load, 0).kind());
             }
-            progress.accept("writing all of them as often as the pool needs it");
+            progress.accept("writing all kinds at the rates that the pool needs");
             List<CompletableFuture<WriteSamples>> concurrentRuns =
                     loads().stream()
                             .map(load ->
@@ -140,7 +140,7 @@ public final class LogBench implements AutoCloseable {
                     requiredRate,
                     loads().stream().map(Load::requiredPerSecond).toList());
         } catch (LogUnavailableException | CompletionException e) {
-            throw new BenchException("The log gave up: " + e.getMessage(), e);
+            throw new BenchException("The log became unavailable: " + e.getMessage(), e);
         }
     }
 

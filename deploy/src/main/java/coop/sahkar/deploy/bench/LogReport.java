@@ -119,7 +119,7 @@ public record LogReport(
             };
             table.row(cells);
         }
-        return "%s%n%,d workers and %,d requests a second need %.3f of what the log takes%n"
+        return "%s%n%,d workers and %,d requests per second need %.3f of the log's capacity%n"
                 .formatted(table, plan.workers(), plan.requestsPerSecond(), utilization());
     }
 

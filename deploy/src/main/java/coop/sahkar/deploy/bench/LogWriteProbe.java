@@ -106,7 +106,7 @@ final class LogWriteProbe implements AutoCloseable {
         waitMillis.add((now - startNanos) / 1e6);
         if (now - startNanos > TimeUnit.MILLISECONDS.toNanos(SLOW_MILLIS)) {
             step.accept(
-                    "a command was acknowledged after %.0f ms; asked were %s"
+                    "a command was acknowledged after %.0f ms; attempts: %s"
                             .formatted((now - startNanos) / 1e6, attempts));
         }
     }
@@ -133,7 +133,7 @@ final class LogWriteProbe implements AutoCloseable {
         try {
             return result.get(TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
         } catch (ExecutionException | TimeoutException e) {
-            return "no answer";
+            return "no response";
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return "interrupted";

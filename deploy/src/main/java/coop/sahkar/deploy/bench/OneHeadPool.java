@@ -109,7 +109,7 @@ final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
 
         @Override
         public Optional<Refusal> propose(Command command) {
-            throw new LogUnavailableException("the pool of a benchmark keeps no log");
+            throw new LogUnavailableException("the benchmark pool has no replicated log");
         }
 
         @Override

@@ -23,7 +23,7 @@ public record PairedSpeeds(List<Double> base, List<Double> other) {
         other = List.copyOf(other);
         if (base.size() != other.size() || base.isEmpty()) {
             throw new IllegalArgumentException(
-                    "%d measurements beside %d".formatted(base.size(), other.size()));
+                    "%d baseline measurements but %d others".formatted(base.size(), other.size()));
         }
     }
 

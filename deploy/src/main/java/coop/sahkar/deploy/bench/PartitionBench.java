@@ -129,7 +129,7 @@ public final class PartitionBench {
             }
         }
         rethrowClientFailure();
-        step.accept("looking for an order in which everything may have happened");
+        step.accept("checking linearizability");
         return new PartitionReport(
                 pool.ids().size(),
                 clients,
@@ -178,7 +178,9 @@ public final class PartitionBench {
             var _ =
                     accounts(first)
                             .setPolicy(SetPolicyRequest.newBuilder().addSettings(setting).build());
-            await("the pool to take conditions", () -> supportsConditionalWrites(first, setting));
+            await(
+                    "the pool to support conditional writes",
+                    () -> supportsConditionalWrites(first, setting));
         }
         Map<String, String> initial = settings(first);
         registers.settings().forEach(r -> histories.addRegister(r, initial.getOrDefault(r, "")));
@@ -233,7 +235,7 @@ public final class PartitionBench {
         network.heal();
         pool.reconnect();
         long healed = System.nanoTime();
-        await("writes after a cut", () -> histories.wroteSince(healed));
+        await("writes after a partition", () -> histories.wroteSince(healed));
     }
 
     private static boolean hasElapsed(long sinceNanos, int millis) {

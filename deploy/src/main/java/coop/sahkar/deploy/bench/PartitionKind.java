@@ -11,22 +11,22 @@ import java.util.random.RandomGenerator;
  */
 public enum PartitionKind {
     /** The leader and the other coordinators cannot reach each other; clients reach all of them. */
-    LEADER_ALONE("the leader alone"),
+    LEADER_ALONE("leader isolated"),
     /**
      * The leader is fully disconnected: the majority continues without it, and no client reaches
      * it.
      */
-    LEADER_GONE("a majority without the leader"),
+    LEADER_GONE("leader disconnected"),
     /** The leader's traffic to the other coordinators is dropped; theirs arrives. */
-    LEADER_UNHEARD("the leader unheard, one way"),
+    LEADER_UNHEARD("leader cannot send"),
     /** The other coordinators' traffic to the leader is dropped; its own arrives. */
-    LEADER_DEAF("the leader deaf, one way"),
+    LEADER_DEAF("leader cannot receive"),
     /**
      * One follower and the other coordinators cannot reach each other; clients reach all of them.
      */
-    FOLLOWER_ALONE("another coordinator alone"),
+    FOLLOWER_ALONE("follower isolated"),
     /** The leader and one follower cannot reach each other; the others reach both. */
-    TWO_APART("the leader and one more apart");
+    TWO_APART("leader and one follower separated");
 
     private final String description;
 

@@ -58,7 +58,8 @@ public record PartitionReport(
 
     /** Formats the report for the terminal. */
     public String table() {
-        Table table = new Table("CUT", "TIMES", "MS UNTIL A WRITE: SHORTEST", "MEDIAN", "LONGEST");
+        Table table =
+                new Table("PARTITION", "TIMES", "MS UNTIL A WRITE: SHORTEST", "MEDIAN", "LONGEST");
         partitions.forEach((partition, millis) -> {
             List<Double> sorted = millis.stream().sorted().toList();
             if (!sorted.isEmpty()) {

@@ -143,7 +143,7 @@ final class PipelineRun {
         Throwable cause = failure;
         if (cause != null) {
             throw new BenchException(
-                    "The model's parts cannot be computed here: " + cause.getMessage(), cause);
+                    "The in-process pipeline failed: " + cause.getMessage(), cause);
         }
         int generatedTokens = sequence.length - promptTokens - (firstStep == 0 ? 0 : 1);
         return generatedTokens * 1e9 / (lastNanos - firstNanos);

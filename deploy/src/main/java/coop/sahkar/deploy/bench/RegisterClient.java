@@ -184,8 +184,8 @@ final class RegisterClient {
                                     returned);
                         },
                         _ -> // The account has too many keys, but its tier may already have
-                             // changed.
-                        add(
+                                // changed.
+                                add(
                                         Registers.tierRegister(account),
                                         new RegisterAction.Write(tier),
                                         called,
@@ -273,7 +273,7 @@ final class RegisterClient {
     }
 
     private static void unexpected(Status status) {
-        throw new BenchException("A coordinator said: %s".formatted(status));
+        throw new BenchException("Unexpected error from a coordinator: %s".formatted(status));
     }
 
     private void add(String register, RegisterAction action, long called, long returned) {

@@ -145,7 +145,7 @@ final class SseClients implements AutoCloseable {
                 });
             }
         } catch (IOException | java.nio.channels.ClosedSelectorException e) {
-            recordFailure("the readers stopped: " + e);
+            recordFailure("the clients stopped: " + e);
         }
     }
 
@@ -233,7 +233,7 @@ final class SseClients implements AutoCloseable {
             int colon = token.indexOf(':');
             int index = Integer.parseInt(token, 0, colon, 10);
             if (index != nextIndex) {
-                fail("token %d came where %d was due".formatted(index, nextIndex));
+                fail("received token %d but expected %d".formatted(index, nextIndex));
                 return;
             }
             nextIndex++;
@@ -250,7 +250,7 @@ final class SseClients implements AutoCloseable {
 
         private void finish() {
             if (nextIndex != tokens) {
-                fail("%d of %d tokens came".formatted(nextIndex, tokens));
+                fail("received %d of %d tokens".formatted(nextIndex, tokens));
                 return;
             }
             completed.incrementAndGet();

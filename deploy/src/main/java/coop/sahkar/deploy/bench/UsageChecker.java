@@ -135,7 +135,7 @@ final class UsageChecker {
                 return ledger.get();
             }
             if (millis > TimeUnit.SECONDS.toMillis(TIMEOUT_SECONDS) + interval) {
-                throw new BenchException("No coordinator shows the books.");
+                throw new BenchException("No coordinator returned the ledger.");
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }

@@ -28,11 +28,11 @@ public final class ChatLoop {
 
     private static final String HELP =
             """
-            /system TEXT   begin anew under these instructions; without TEXT, under none
-            /model [NAME]  show the models, or go on with another
-            /stats         what the last answer took
-            /quit          leave (or Ctrl-D)
-            A line that ends with \\ goes on in the next. Ctrl-C stops an answer; twice at the prompt, it leaves.\
+            /system TEXT   start a new conversation with this system prompt (none if omitted)
+            /model [NAME]  list the models, or switch to another
+            /stats         show timings of the last response
+            /quit          exit (or Ctrl-D)
+            End a line with \\ to continue on the next. Ctrl-C stops a response; press it twice at the prompt to exit.\
             """;
 
     private static final int HISTORY_LINES = 1000;
@@ -63,7 +63,7 @@ public final class ChatLoop {
                             .variable(LineReader.SECONDARY_PROMPT_PATTERN, "  ")
                             .build();
             terminal.handle(Terminal.Signal.INT, _ -> conversation.cancel());
-            println(terminal, "/help lists what else there is.");
+            println(terminal, "/help lists the commands.");
             boolean warned = false;
             while (true) {
                 String input;
@@ -77,7 +77,7 @@ public final class ChatLoop {
                     }
                     // A Ctrl-C meant to stop a response may arrive just after it ends.
                     warned = empty;
-                    println(terminal, empty ? "Ctrl-C once more leaves, as does Ctrl-D." : "");
+                    println(terminal, empty ? "Press Ctrl-C again or Ctrl-D to exit." : "");
                     continue;
                 } catch (EndOfFileException e) {
                     return ExitReason.DONE;
@@ -127,7 +127,8 @@ public final class ChatLoop {
                 conversation.setSystemPrompt(argument);
                 println(
                         terminal,
-                        "A new conversation" + (argument.isEmpty() ? "." : " under: " + argument));
+                        "A new conversation"
+                                + (argument.isEmpty() ? "." : " with system prompt: " + argument));
             }
             case "/model" -> selectModel(terminal, argument);
             case "/stats" ->
@@ -136,7 +137,7 @@ public final class ChatLoop {
                             conversation
                                     .lastCompletion()
                                     .map(CompletionStats::format)
-                                    .orElse("No answer is complete yet."));
+                                    .orElse("No response has completed yet."));
             default -> println(terminal, "There is no " + name + ".\n" + HELP);
         }
     }

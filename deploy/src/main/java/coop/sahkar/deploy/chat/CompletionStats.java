@@ -41,6 +41,6 @@ public final class CompletionStats {
     }
 
     private static String formatStage(RouteStage stage) {
-        return stage.workerId() + " (blocks " + HumanFormat.blocks(stage.span()) + ")";
+        return stage.workerId() + " (layers " + HumanFormat.blocks(stage.span()) + ")";
     }
 }

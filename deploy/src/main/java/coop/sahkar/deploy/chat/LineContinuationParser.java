@@ -13,7 +13,7 @@ final class LineContinuationParser implements Parser {
     @Override
     public ParsedLine parse(String line, int cursor, ParseContext context) {
         if (context == ParseContext.ACCEPT_LINE && line.endsWith("\\")) {
-            throw new EOFError(-1, -1, "the line goes on");
+            throw new EOFError(-1, -1, "line continuation");
         }
         return new UnsplitLine(line, cursor);
     }

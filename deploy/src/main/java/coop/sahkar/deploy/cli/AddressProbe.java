@@ -92,7 +92,7 @@ enum AddressProbe {
             String statusLine = new String(prefix, StandardCharsets.ISO_8859_1);
             return statusLine.startsWith("HTTP/1.") ? Optional.of(statusLine) : Optional.empty();
         } catch (IOException e) {
-            LOG.debug("{} does not speak HTTP in the open", address, e);
+            LOG.debug("{} does not speak plaintext HTTP", address, e);
             return Optional.empty();
         }
     }
@@ -113,7 +113,7 @@ enum AddressProbe {
                 tls.startHandshake();
             }
         } catch (IOException | GeneralSecurityException e) {
-            LOG.debug("{} ends the handshake", address, e);
+            LOG.debug("TLS probe handshake with {} ended", address, e);
         }
         return detector.sawCertificate;
     }
@@ -127,14 +127,16 @@ enum AddressProbe {
         @Override
         public void checkClientTrusted(X509Certificate[] chain, String type)
                 throws java.security.cert.CertificateException {
-            throw new java.security.cert.CertificateException("nobody is expected");
+            throw new java.security.cert.CertificateException(
+                    "client certificates are not expected");
         }
 
         @Override
         public void checkServerTrusted(X509Certificate[] chain, String type)
                 throws java.security.cert.CertificateException {
             sawCertificate = true;
-            throw new java.security.cert.CertificateException("seen, and that is enough");
+            throw new java.security.cert.CertificateException(
+                    "probe only; the handshake is aborted");
         }
 
         @Override

@@ -54,7 +54,7 @@ final class AotTrainingRun {
         if (exitCode != ExitCode.OK) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "'sahkar %s' ended with exit code %d."
+                    "'sahkar %s' exited with code %d."
                             .formatted(String.join(" ", command), exitCode));
         }
     }

@@ -8,7 +8,7 @@ final class ApiKeyOption {
             names = {"--key", "--api-key"},
             paramLabel = "KEY",
             description = {
-                "Your API key for the pool, if it asks for one. Better in the environment, SAHKAR_API_KEY, or as api-key in the settings file: what is on the command line, everybody on this machine can see."
+                "Your API key, if the pool requires one. Prefer SAHKAR_API_KEY in the environment, or api-key in the settings file: other users of this machine can see the command line."
             })
     private String key = "";
 

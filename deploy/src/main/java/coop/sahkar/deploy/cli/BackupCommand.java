@@ -17,9 +17,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "backup",
         description = {
-            "Write what the coordinators share to a file: models with their manifests, workers, placement, rules. Any coordinator gives it, with all that was acknowledged before.",
+            "Back up the coordinators' replicated state to a file.",
             "",
-            "No secret is in it. It appears whole or not at all.",
+            "The backup holds models and their manifests, workers, placement and policy, but no secrets. Any coordinator can provide it, including every change acknowledged so far. The file is written atomically.",
             ""
         },
         footer = {
@@ -31,7 +31,7 @@ import picocli.CommandLine.Parameters;
 final class BackupCommand extends Subcommand {
     @Mixin private ClusterOptions pool = new ClusterOptions();
 
-    @Parameters(paramLabel = "FILE", description = "Where to; replaced if it is there.")
+    @Parameters(paramLabel = "FILE", description = "The file to write; replaced if it exists.")
     private Path file = Path.of("");
 
     @Override
@@ -43,14 +43,16 @@ final class BackupCommand extends Subcommand {
             PoolBackup.read(content);
         } catch (LogFormatException e) {
             throw new CommandFailure(
-                    ExitCode.FAILED, "What came is no backup: %s.".formatted(e.getMessage()), e);
+                    ExitCode.FAILED,
+                    "The coordinator sent an invalid backup: %s.".formatted(e.getMessage()),
+                    e);
         }
         try {
             AtomicFiles.write(file.toAbsolutePath(), content);
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "%s cannot be written (%s); what was there before is untouched."
+                    "%s cannot be written (%s); any existing file is unchanged."
                             .formatted(file, FileErrors.reason(e)),
                     e);
         }

@@ -37,11 +37,11 @@ import picocli.CommandLine.Option;
 @Command(
         name = "bench",
         description = {
-            "Measure a chain of workers beside one process.",
+            "Benchmark a route of workers against a single process.",
             "",
-            "It runs worker processes on this machine, and the same llama.cpp computing the whole model in one process. The two take turns, five answers each in a round; reported are medians, the median ratio of the pairs, and between what ratios the middle half of them lies.",
+            "Runs worker processes on this machine, and the same llama.cpp with the whole model in one process. The two alternate, five completions each per round. Reports the medians, the median ratio of the pairs, and the interquartile range of the ratios.",
             "",
-            "Where no --model is named, the models have random weights: what they say means nothing, how fast they say it does.",
+            "Without --model, the models have random weights: their output is meaningless, but their speed is representative.",
             ""
         },
         footer = {
@@ -63,7 +63,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --gateway",
             "  sahkar bench --log",
             "",
-            "Let the machine do nothing else meanwhile, and leave a core for each worker thread."
+            "Keep the machine otherwise idle, with one core per worker thread."
         })
 final class BenchCommand extends Subcommand {
     private static final String BUNDLED = "bundled";
@@ -81,61 +81,63 @@ final class BenchCommand extends Subcommand {
             names = "--shape",
             paramLabel = "SHAPE",
             description =
-                    "160M or 1.1B; may be given several times. Default: 160M; with --turns the bundled model, whose words mean something.")
+                    "160M or 1.1B; may be repeated. Default: 160M; with --turns, the bundled model, which has trained weights.")
     private List<String> shapes = List.of();
 
     @Option(
             names = "--model",
             paramLabel = "FILE.gguf",
             description =
-                    "Measure with this model: any GGUF file that pools serve. Prompts and answers are the shorter the larger it is, where --prompt and --tokens do not say.")
+                    "Benchmark this model: any GGUF file that a pool can serve. Unless --prompt and --tokens are given, larger models get shorter prompts and completions.")
     private @Nullable Path file;
 
     @Option(
             names = "--type",
             paramLabel = "TYPE",
             defaultValue = "Q4_0",
-            description = "How matrices are stored: F16, Q8_0, Q4_0, Q4_K, Q6_K. Default: Q4_0.")
+            description =
+                    "Tensor type of the random weights: F16, Q8_0, Q4_0, Q4_K, Q6_K. Default: Q4_0.")
     private String type = "Q4_0";
 
     @Option(
             names = "--stages",
             paramLabel = "N",
             defaultValue = "3",
-            description = "Workers in the chain. Default: 3.")
+            description = "Number of workers in the route. Default: 3.")
     private int stages;
 
     @Option(
             names = "--threads",
             paramLabel = "N",
             defaultValue = "1",
-            description = "Threads of each worker, and of the one process. Default: 1.")
+            description = "Threads of each worker, and of the single process. Default: 1.")
     private int threads;
 
     @Option(
             names = "--llama",
             paramLabel = "DIR",
             description =
-                    "Compute with the llama.cpp release in this folder, in the workers and in the one process, instead of the one that comes along.")
+                    "Use the llama.cpp release in this folder instead of the bundled one, in the workers and in the single process.")
     private @Nullable Path llama;
 
     @Option(
             names = "--prompt",
             paramLabel = "TOKENS",
-            description = "Length of the long prompt. Default: 512, with --model at most.")
+            description = "Length of the long prompt. Default: 512, or fewer with --model.")
     private @Nullable Integer promptTokens;
 
     @Option(
             names = "--tokens",
             paramLabel = "N",
-            description = "Tokens generated in each run. Default: 64, with --model at most.")
+            description = "Tokens generated in each run. Default: 64, or fewer with --model.")
     private @Nullable Integer tokens;
 
     @Option(
             names = "--sessions",
             paramLabel = "N",
             defaultValue = "16",
-            description = "Sessions at once, beside one alone. Default: 16.")
+            description =
+                    "Concurrent sessions, measured in addition to a single session. Default: 16.")
     private int sessions;
 
     @Option(
@@ -143,27 +145,27 @@ final class BenchCommand extends Subcommand {
             paramLabel = "MILLIS",
             defaultValue = "0",
             description =
-                    "How long what is sent between two workers is on its way, as between two homes. Linux only. Default: 0.")
+                    "One-way network delay between workers, as between two homes. Linux only. Default: 0.")
     private int delayMillis;
 
     @Option(
             names = "--rounds",
             paramLabel = "N",
             defaultValue = "3",
-            description = "How often all of that is measured. Default: 3.")
+            description = "Number of measurement rounds. Default: 3.")
     private int rounds;
 
     @Option(
             names = "--json",
             paramLabel = "FILE",
             description =
-                    "Write the figures there too; - for standard output instead of the table.")
+                    "Also write the results to this file as JSON; - prints JSON instead of the table.")
     private @Nullable String json;
 
     @Option(
             names = "--planner",
             description =
-                    "Instead of a chain, time the planner: a made-up pool of 10,000 workers and 100 models, three of the workers replaced before each plan.")
+                    "Benchmark the planner instead: a synthetic pool of 10,000 workers and 100 models, with three workers replaced before each plan.")
     private boolean planner;
 
     @Mixin private TurnsBenchOptions turns = new TurnsBenchOptions();
@@ -327,7 +329,7 @@ final class BenchCommand extends Subcommand {
         out().printf("planning a change, p50       %8.1f ms%n", result.p50Millis());
         out().printf("planning a change, p99       %8.1f ms%n", result.p99Millis());
         out().printf("planning a change, slowest   %8.1f ms%n", result.worstMillis());
-        out().printf("models without a chain       %8d%n", result.lostModels());
+        out().printf("models without a route       %8d%n", result.lostModels());
         out().printf(
                         "bytes fetched / bytes lost   %8.3f%n",
                         (double) result.movedBytes() / Math.max(1, result.lostBytes()));
@@ -475,7 +477,7 @@ final class BenchCommand extends Subcommand {
                     lifetime.add(
                             DemoPool.start(Policy.DEFAULT)); // Only its temporary folder is used.
             Path model = model(pool, shape);
-            reportStep("computing answers twice");
+            reportStep("computing completions twice");
             RoundingBench.Result figures =
                     RoundingBench.measure(library(pool), model, threads, orElse(tokens, TOKENS));
             out().println(RoundingBenchOptions.table(shape, figures));

@@ -81,7 +81,7 @@ final class ChaosDemo implements AutoCloseable {
         completions++;
         if (!listener.killedWorker.isEmpty()) {
             kills++;
-            printStatus("  starting %s again ...".formatted(listener.killedWorker));
+            printStatus("  restarting %s ...".formatted(listener.killedWorker));
             chaos.restart(listener.killedWorker);
         }
         result.ifPresent(trial -> compareWithBaseline(prompt, baseline, trial));
@@ -107,7 +107,7 @@ final class ChaosDemo implements AutoCloseable {
             out.println();
             out.flush();
             aborted++;
-            printStatus("  the answer broke off: " + e.getMessage());
+            printStatus("  the generation was aborted: " + e.getMessage());
             return Optional.empty();
         }
     }
@@ -132,11 +132,11 @@ final class ChaosDemo implements AutoCloseable {
     private String summary() {
         StringBuilder text = new StringBuilder();
         text.append(
-                "  so far: %d answers, %d workers killed, %d texts the same"
+                "  so far: %d completions, %d workers killed, %d texts identical"
                         .formatted(completions, kills, identical));
-        appendCount(text, diverged, "in other words");
+        appendCount(text, diverged, "with different wording");
         appendCount(text, wrong, "wrong");
-        appendCount(text, aborted, "broken off");
+        appendCount(text, aborted, "aborted");
         return text.toString();
     }
 
@@ -156,13 +156,13 @@ final class ChaosDemo implements AutoCloseable {
     @Override
     public synchronized void close() {
         if (!closed && !pauses.isEmpty()) {
-            note.accept("\nPauses of the reader, in milliseconds:\n\n" + pauseTable());
+            note.accept("\nPauses seen by the client, in milliseconds:\n\n" + pauseTable());
         }
         closed = true;
     }
 
     private String pauseTable() {
-        Table table = new Table("KILLED", "ANSWERS", "P50", "P95", "LONGEST");
+        Table table = new Table("KILLED", "COMPLETIONS", "P50", "P95", "LONGEST");
         List<Long> all = new ArrayList<>();
         for (Map.Entry<Victim, List<Long>> entry : pauses.entrySet()) {
             addRow(table, entry.getKey().name().toLowerCase(Locale.ROOT), entry.getValue());
@@ -196,7 +196,7 @@ final class ChaosDemo implements AutoCloseable {
             out.flush();
             killedWorker = stage.workerId();
             printStatus(
-                    "  [killed %s, which held blocks %s]"
+                    "  [killed %s, which held layers %s]"
                             .formatted(stage.workerId(), HumanFormat.blocks(stage.span())));
         }
     }

@@ -18,9 +18,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "chat",
         description = {
-            "Talk with a model of the pool.",
+            "Chat with a model in the pool.",
             "",
-            "Without a PROMPT it opens a conversation; with one it answers on stdout and exits. What is piped in is the prompt when none is given, or where '-' stands.",
+            "Without a PROMPT, opens an interactive chat; with one, prints the reply on stdout and exits. The prompt is read from stdin if input is piped and no PROMPT is given, or if PROMPT is '-'.",
             ""
         },
         footer = {
@@ -33,8 +33,8 @@ import picocli.CommandLine.Parameters;
             "  sahkar chat --fallback groq --allow-training \"What is a worker?\"",
             "  sahkar chat --model sahkar-tiny-q8_0 --temperature 0.8 --seed 7 \"Tell me a story.\"",
             "",
-            "In a conversation: /help lists the commands, a line that ends with \\ goes on in the next,",
-            "Ctrl-C stops an answer, Ctrl-D leaves; at the prompt Ctrl-C leaves when pressed twice."
+            "In a chat: /help lists the commands, a trailing \\ continues the input on the next line,",
+            "Ctrl-C stops a reply, and Ctrl-D exits (as does Ctrl-C twice at the prompt)."
         })
 final class ChatCommand extends Subcommand {
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
@@ -47,13 +47,13 @@ final class ChatCommand extends Subcommand {
             names = {"-s", "--system"},
             paramLabel = "TEXT",
             defaultValue = "",
-            description = "Instructions ahead of the conversation.")
+            description = "The system prompt.")
     private String system = "";
 
-    @Option(names = "--stats", description = "Say on stderr what the answer took.")
+    @Option(names = "--stats", description = "Print token counts and timings on stderr.")
     private boolean stats;
 
-    @Parameters(paramLabel = "PROMPT", arity = "0..*", description = "What to ask.")
+    @Parameters(paramLabel = "PROMPT", arity = "0..*", description = "The message to send.")
     private List<String> prompt = List.of();
 
     @Override

@@ -77,11 +77,11 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
         String message =
                 switch (failure) {
                     case StatusRuntimeException call -> call.getStatus().getDescription();
-                    case Error error -> "A fault in Sahkar or its installation: " + error;
+                    case Error error -> "Internal error in Sahkar or its installation: " + error;
                     default -> failure.getMessage();
                 };
         return message == null || message.isBlank()
-                ? failure.getClass().getSimpleName() + "; run again with -vv to see where"
+                ? failure.getClass().getSimpleName() + "; run again with -vv for a stack trace"
                 : message;
     }
 }

@@ -49,7 +49,7 @@ final class ClusterOptions {
                                 ClusterGrpc.newBlockingStub(channel)
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
                 (address, status) ->
-                        "The coordinator at %s says: %s"
+                        "The coordinator at %s returned an error: %s"
                                 .formatted(address, SpokenStatus.of(status)));
     }
 }

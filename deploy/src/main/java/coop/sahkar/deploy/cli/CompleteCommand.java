@@ -20,9 +20,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "complete",
         description = {
-            "Go on with a text, for pipes and scripts.",
+            "Complete a text, for pipes and scripts.",
             "",
-            "The text is what stands on the command line, or what is piped in when nothing does, or where '-' stands. It goes to the model as it is, without a chat template; what the model adds comes on stdout, and nothing else does.",
+            "The prompt is TEXT, or stdin if TEXT is missing or '-'. It is sent to the model verbatim, without a chat template. Only the completion is written to stdout.",
             ""
         },
         footer = {
@@ -39,16 +39,15 @@ final class CompleteCommand extends Subcommand {
     @Mixin private SamplingOptions sampling = new SamplingOptions();
     @Mixin private FallbackOptions fallback = new FallbackOptions();
 
-    @Option(names = "--stats", description = "Say on stderr what it took.")
+    @Option(names = "--stats", description = "Print token counts and timings on stderr.")
     private boolean stats;
 
     @Option(
             names = "--json",
-            description =
-                    "Print one JSON object when all is there, instead of the text as it comes.")
+            description = "Print one JSON object at the end instead of streaming the text.")
     private boolean json;
 
-    @Parameters(paramLabel = "TEXT", arity = "0..*", description = "What to go on with.")
+    @Parameters(paramLabel = "TEXT", arity = "0..*", description = "The text to complete.")
     private List<String> words = List.of();
 
     @Override

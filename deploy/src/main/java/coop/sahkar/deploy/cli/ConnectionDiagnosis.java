@@ -65,13 +65,13 @@ final class ConnectionDiagnosis {
             String serverMessage) {
         return switch (probe) {
             case UNKNOWN_HOST ->
-                    "No coordinator answers at %s: no machine is called %s; check --coordinator."
+                    "No coordinator answers at %s: unknown host %s; check --coordinator."
                             .formatted(address, address.host());
             case CONNECTION_REFUSED ->
                     "No coordinator answers at %s: nothing listens there; start it ('sahkar coordinator'), or name another with --coordinator."
                             .formatted(address);
             case NO_RESPONSE ->
-                    "No coordinator answers at %s: nothing is heard of that machine; see that it runs, and that no firewall is between."
+                    "No coordinator answers at %s: the host does not respond; check that it is up and that no firewall blocks it."
                             .formatted(address);
             case OTHER_SERVICE ->
                     "No coordinator answers at %s: something else listens there; check --coordinator."
@@ -79,25 +79,25 @@ final class ConnectionDiagnosis {
             case TLS -> encrypted ? notReady(address, serverMessage) : tlsRequired(address);
             case PLAINTEXT, PLAINTEXT_NO_QUORUM ->
                     encrypted
-                            ? "The coordinator at %s speaks unencrypted, and a certificate is used here: leave out --ca, or name with --data a folder of this machine that belongs to its pool."
+                            ? "The coordinator at %s does not use TLS, but this command uses a certificate: omit --ca, or point --data at a local data folder of that pool."
                                     .formatted(address)
                             : plaintextUnavailable(address, probe, serverMessage);
         };
     }
 
     private static String tlsRequired(CoordinatorAddress address) {
-        return "The coordinator at %s speaks encrypted only: name its co-operative's certificate with --ca FILE; it is tls/ca.pem in that coordinator's data folder."
+        return "The coordinator at %s speaks encrypted only: specify its co-operative's CA certificate with --ca FILE; it is tls/ca.pem in that coordinator's data folder."
                 .formatted(address);
     }
 
     static String certificateRejected(CoordinatorAddress address) {
-        return "The coordinator at %s and this machine refuse each other's certificates: it belongs to another co-operative than the certificate that is used here, or one of them was revoked or has expired; 'sahkar identity list' on its machine tells."
+        return "The coordinator at %s and this machine refuse each other's certificates: they belong to different co-operatives, or one was revoked or has expired; check with 'sahkar identity list' on the coordinator's machine."
                 .formatted(address);
     }
 
     private static String notReady(CoordinatorAddress address, String serverMessage) {
         return serverMessage.isEmpty()
-                ? "The coordinator at %s is running but not ready; try again, or see with 'sahkar coordinator status' whether it reaches a majority."
+                ? "The coordinator at %s is running but not ready; try again, or check with 'sahkar coordinator status' whether it reaches a majority."
                         .formatted(address)
                 : withServerMessage(address, serverMessage);
     }
@@ -108,15 +108,15 @@ final class ConnectionDiagnosis {
             return withServerMessage(address, serverMessage);
         }
         return probe == AddressProbe.PLAINTEXT
-                ? "The coordinator at %s did not answer, and does so now: try again."
+                ? "The coordinator at %s was unavailable but has recovered: try again."
                         .formatted(address)
-                : "The coordinator at %s answers, but reaches no majority of the others: start those that are down; 'sahkar coordinator status' names them."
+                : "The coordinator at %s is running but cannot reach a majority: start the coordinators that are down; 'sahkar coordinator status' lists them."
                         .formatted(address);
     }
 
     private static String withServerMessage(CoordinatorAddress address, String serverMessage) {
         String period = serverMessage.endsWith(".") ? "" : ".";
-        return "The coordinator at %s answers, but cannot do this now: %s%s"
+        return "The coordinator at %s is running but cannot handle this request now: %s%s"
                 .formatted(address, serverMessage, period);
     }
 }

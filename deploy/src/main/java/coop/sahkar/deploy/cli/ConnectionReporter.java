@@ -85,7 +85,7 @@ final class ConnectionReporter {
         CoordinatorAddress address = CoordinatorAddress.parse(coordinator);
         if (detach == DetachCause.REFUSED) {
             String message =
-                    "The coordinator at %s does not let this worker in: %s."
+                    "The coordinator at %s rejected this worker: %s."
                             .formatted(address, reason.replaceFirst("\\.$", ""));
             report(coordinator, outage, message, duration);
             return;
@@ -98,7 +98,7 @@ final class ConnectionReporter {
     }
 
     private static String notAdmittedYet(CoordinatorAddress address, String reason) {
-        return "The coordinator at %s answers, but has not let this worker in yet (%s)."
+        return "The coordinator at %s is running, but has not admitted this worker yet (%s)."
                 .formatted(address, reason);
     }
 
@@ -107,11 +107,11 @@ final class ConnectionReporter {
             case TLS ->
                     encrypted
                             ? notAdmittedYet(address, reason)
-                            : "The coordinator at %s speaks encrypted only: join its co-operative with --join TOKEN, which 'sahkar identity token --role worker' makes on its machine."
+                            : "The coordinator at %s speaks encrypted only: join its co-operative with --join TOKEN, using a token from 'sahkar identity token --role worker' on its machine."
                                     .formatted(address);
             case PLAINTEXT, PLAINTEXT_NO_QUORUM -> {
                 if (encrypted) {
-                    yield "The coordinator at %s speaks unencrypted, and this worker belongs to a co-operative: name that one's coordinators with --coordinator, or another folder with --data."
+                    yield "The coordinator at %s does not use TLS, but this worker belongs to a co-operative: specify that co-operative's coordinators with --coordinator, or use another folder with --data."
                             .formatted(address);
                 }
                 yield probeResult == AddressProbe.PLAINTEXT
@@ -133,8 +133,8 @@ final class ConnectionReporter {
         outage.lastMessage = message;
         output.accept(
                 duration.isZero()
-                        ? message + " The worker goes on trying"
-                        : "%s So it has been for %s"
+                        ? message + " The worker keeps retrying"
+                        : "%s This has lasted for %s"
                                 .formatted(message, SpokenTime.of(duration.toMillis())));
     }
 }

@@ -34,13 +34,13 @@ import picocli.CommandLine.Parameters;
         description = {
             "Run a coordinator and its gateway.",
             "",
-            "Workers report to it, it decides who serves which blocks, and clients ask through its gateway.",
+            "Workers report to the coordinator, which assigns them layers. Clients send requests through its gateway.",
             "",
-            "It remembers models and placement in its data folder; starting it again goes on where it stopped. It ends with Ctrl-C, and by itself, with exit code 7, when its disk is full: make room and start it again.",
+            "It stores models and placement in its data folder and resumes from there after a restart. It stops on Ctrl-C, or with exit code 7 when its disk is full: free some space and start it again.",
             "",
-            "As it is, it serves this machine only, unencrypted. 'sahkar coordinator init' founds a co-operative, whose nodes show each other certificates: what beyond one machine is needed.",
+            "By default it serves only this machine, unencrypted. For more than one machine, 'sahkar coordinator init' creates a co-operative whose nodes authenticate each other with certificates.",
             "",
-            "One is enough to begin with. Three share a log, and any one of them may fail: 'sahkar coordinator join' starts the second and the third; after that 'sahkar coordinator' is enough, since each finds the others by its data folder.",
+            "One coordinator is enough to start. Three replicate a Raft log and tolerate one failure: start the second and third with 'sahkar coordinator join'. On later starts 'sahkar coordinator' is enough, because each finds its peers in its data folder.",
             ""
         },
         footer = {
@@ -53,8 +53,8 @@ import picocli.CommandLine.Parameters;
             "  sahkar coordinator join 192.168.1.10:7311 --join token --listen 192.168.1.11:7311 --raft-listen 192.168.1.11:7312",
             "  sahkar coordinator status -c 192.168.1.10:7311",
             "",
-            "What comes next: 'sahkar worker' lends this machine's memory, 'sahkar publish FILE.gguf'",
-            "brings a model, and any OpenAI client answers through http://127.0.0.1:7311/v1."
+            "Next steps: 'sahkar worker' lends this machine's memory, 'sahkar publish FILE.gguf'",
+            "adds a model, and any OpenAI client can use http://127.0.0.1:7311/v1."
         })
 final class CoordinatorCommand extends Subcommand {
     private static final String DEFAULT_ID = "coordinator";
@@ -70,9 +70,9 @@ final class CoordinatorCommand extends Subcommand {
     @Command(
             name = "init",
             description = {
-                "Found a co-operative, and run its first coordinator.",
+                "Create a co-operative and run its first coordinator.",
                 "",
-                "Makes the authority that its certificates come from, in the data folder: whoever can read that can make members. From the first moment on everything is encrypted; others join with a token ('sahkar identity token'). Where a coordinator's data are already, this changes nothing and says so; 'sahkar identity init' gives those certificates.",
+                "Creates the certificate authority in the data folder: anyone who can read that folder can admit nodes. All traffic is encrypted from the start; other nodes join with a token ('sahkar identity token'). If the folder already holds a coordinator's data, this fails without changing it; use 'sahkar identity init' to add certificates to an existing coordinator.",
                 ""
             },
             footer = {
@@ -80,7 +80,7 @@ final class CoordinatorCommand extends Subcommand {
                 "Examples:",
                 "  sahkar coordinator init --name forest --listen 192.168.1.10:7311 --raft-listen 192.168.1.10:7312",
                 "",
-                "What comes next: 'sahkar identity token' lets workers, coordinators and publishers in. To start it again, leave out 'init'."
+                "Next steps: 'sahkar identity token' admits workers, coordinators and publishers. To restart this coordinator, omit 'init'."
             })
     static final class Init extends Subcommand {
         @Mixin private CoordinatorRunner runner = new CoordinatorRunner();
@@ -89,7 +89,7 @@ final class CoordinatorCommand extends Subcommand {
                 names = "--name",
                 paramLabel = "NAME",
                 defaultValue = "pool",
-                description = "What the co-operative is called. Default: ${DEFAULT-VALUE}.")
+                description = "Name of the co-operative. Default: ${DEFAULT-VALUE}.")
         private String name = "pool";
 
         @Override
@@ -98,7 +98,7 @@ final class CoordinatorCommand extends Subcommand {
                     .ifPresent(existing -> {
                         throw new CommandFailure(
                                 ExitCode.FAILED,
-                                "%s holds the data of coordinator %s already; 'sahkar coordinator' runs it, --data names another folder."
+                                "%s already holds the data of coordinator %s; run it with 'sahkar coordinator', or choose another folder with --data."
                                         .formatted(runner.dataPath(), existing.id()));
                     });
             runner.createCooperative(name, DEFAULT_ID, this::note);
@@ -110,9 +110,9 @@ final class CoordinatorCommand extends Subcommand {
     @Command(
             name = "join",
             description = {
-                "Join a pool as one more coordinator, and run.",
+                "Join a pool as an additional coordinator, and run.",
                 "",
-                "In a co-operative with certificates it needs one itself: --join with a token of 'sahkar identity token --role coordinator'. It copies the log first and counts from then on. Have three, or five: with two, both must be there. --raft-listen must be reachable for the other coordinators, and theirs for this one.",
+                "In a co-operative with certificates, pass --join with a token from 'sahkar identity token --role coordinator'. The new coordinator copies the log before it counts toward the majority. Run three or five: with two, both must be up. All coordinators must be able to reach each other's --raft-listen addresses.",
                 ""
             },
             footer = {
@@ -122,7 +122,7 @@ final class CoordinatorCommand extends Subcommand {
                 "  sahkar coordinator join 127.0.0.1:7311 --data /srv/b --listen 127.0.0.1:7321 --raft-listen 127.0.0.1:7322",
                 "  sahkar coordinator join 127.0.0.1:7311 --data /srv/c --listen 127.0.0.1:7331 --raft-listen 127.0.0.1:7332",
                 "",
-                "What comes next: 'sahkar coordinator status'. To start it again later, leave out 'join HOST:PORT'."
+                "Next steps: 'sahkar coordinator status'. To restart this coordinator, omit 'join HOST:PORT'."
             })
     static final class Join extends Subcommand {
         private static final int ID_SUFFIX_BYTES = 3;
@@ -132,7 +132,7 @@ final class CoordinatorCommand extends Subcommand {
 
         @Parameters(
                 paramLabel = "HOST:PORT",
-                description = "Where the gateway of a coordinator listens that is a member.")
+                description = "Gateway address of a coordinator that is already in the pool.")
         private String seedAddress = "";
 
         @Override
@@ -150,7 +150,7 @@ final class CoordinatorCommand extends Subcommand {
                                         == AddressProbe.TLS)) {
                     throw new CommandFailure(
                             ExitCode.FAILED,
-                            "The coordinator at %s speaks encrypted only: join with a token, --join FILE; 'sahkar identity token --role coordinator' on its machine makes one."
+                            "The coordinator at %s speaks encrypted only: join with --join FILE and a token from 'sahkar identity token --role coordinator' on its machine."
                                     .formatted(gateway));
                 }
                 return runner.run(newId, gateway.toString(), out(), this::note);
@@ -163,10 +163,7 @@ final class CoordinatorCommand extends Subcommand {
     /** {@code sahkar coordinator status}. */
     @Command(
             name = "status",
-            description = {
-                "Show the coordinators: who is one, who leads, and how far each is with the log.",
-                ""
-            })
+            description = {"Show the coordinators, the leader, and each one's log position.", ""})
     static final class Status extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
 
@@ -185,10 +182,7 @@ final class CoordinatorCommand extends Subcommand {
     /** {@code sahkar coordinator transfer}. */
     @Command(
             name = "transfer",
-            description = {
-                "Make another coordinator the leader, for example before work on the machine of the one that leads.",
-                ""
-            })
+            description = {"Transfer leadership, for example before maintenance.", ""})
     static final class Transfer extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
         @Mixin private OutputOption output = new OutputOption();
@@ -196,7 +190,7 @@ final class CoordinatorCommand extends Subcommand {
         @Parameters(
                 paramLabel = "ID",
                 arity = "0..1",
-                description = "Which one; left out: any other.")
+                description = "The new leader. Default: any other coordinator.")
         private String id = "";
 
         @Override
@@ -212,16 +206,16 @@ final class CoordinatorCommand extends Subcommand {
     @Command(
             name = "remove",
             description = {
-                "Remove a coordinator from the pool for good.",
+                "Remove a coordinator from the pool permanently.",
                 "",
-                "If it runs, it ends by itself. If it is lost with its data, this is how the others stop waiting for it; after that, join a new one under another id.",
+                "If it is running, it exits. If it was lost with its data, removing it stops the others from waiting for it; then join a new coordinator under a different id.",
                 ""
             })
     static final class Remove extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
         @Mixin private OutputOption output = new OutputOption();
 
-        @Parameters(paramLabel = "ID", description = "Which one, as 'status' shows it.")
+        @Parameters(paramLabel = "ID", description = "The coordinator's id, as shown by 'status'.")
         private String id = "";
 
         @Override
@@ -252,7 +246,8 @@ final class CoordinatorCommand extends Subcommand {
         List<GroupMember> members = group.getMembersList();
         long maxCommitIndex =
                 members.stream().mapToLong(GroupMember::getCommitIndex).max().orElse(0);
-        Table table = new Table("COORDINATOR", "ROLE", "GATEWAY", "LOG AT", "COMMITTED", "BEHIND");
+        Table table =
+                new Table("COORDINATOR", "ROLE", "GATEWAY", "RAFT ADDRESS", "COMMITTED", "BEHIND");
         for (GroupMember member : members) {
             table.row(
                     member.getId(),
@@ -262,7 +257,7 @@ final class CoordinatorCommand extends Subcommand {
                     member.getCommitIndex(),
                     maxCommitIndex - member.getCommitIndex());
         }
-        String leader = group.getLeaderId().isEmpty() ? "nobody leads" : "term " + group.getTerm();
+        String leader = group.getLeaderId().isEmpty() ? "no leader" : "term " + group.getTerm();
         return "%s, applied %d at %s, feature level %d%n%n%s"
                 .formatted(
                         leader,

@@ -58,7 +58,7 @@ final class CoordinatorRunner {
             converter = Endpoint.Converter.class,
             description = {
                 "Where workers and clients connect (gRPC and HTTP on one port); port 0 picks one.",
-                "Default: as at the last start, at first 127.0.0.1:"
+                "Default: the previous address, initially 127.0.0.1:"
                         + GatewayOptions.DEFAULT_PORT
                         + ", this machine only."
             })
@@ -69,8 +69,8 @@ final class CoordinatorRunner {
             paramLabel = "HOST:PORT",
             converter = Endpoint.Converter.class,
             description = {
-                "Where coordinators keep their common log, reachable for the others; port 0 picks one at the first start.",
-                "Default: as at the last start, at first 127.0.0.1:"
+                "Address for Raft replication, which the other coordinators must reach; port 0 picks one at the first start.",
+                "Default: the previous address, initially 127.0.0.1:"
                         + CoordinatorOptions.DEFAULT_RAFT_PORT
                         + "."
             })
@@ -81,14 +81,14 @@ final class CoordinatorRunner {
             paramLabel = "HOST:PORT",
             split = ",",
             description =
-                    "Where workers, clients and other coordinators reach this one's gateway. Default: as at the last start if --listen is, else --listen, under the machine's own name for 0.0.0.0.")
+                    "Addresses at which workers, clients and other coordinators reach this gateway. Default: the previous ones if --listen is unchanged, otherwise --listen, with the machine's host name for 0.0.0.0.")
     private List<String> advertised = List.of();
 
     @Option(
             names = "--id",
             paramLabel = "NAME",
             description =
-                    "Names it in the pool. Default: as at the first start; then 'coordinator', or one that is drawn when it joins.")
+                    "The coordinator's id in the pool. Default: its saved id; initially 'coordinator', or a random id when joining.")
     private @Nullable String id;
 
     @Option(
@@ -96,7 +96,7 @@ final class CoordinatorRunner {
             paramLabel = "NAME",
             split = ",",
             description =
-                    "Names and addresses that stand in its certificate, for browsers and other programs that look at them. Default: those of --listen and --advertise, and localhost. Counts when it gets its first certificate.")
+                    "Host names and addresses for its certificate, for browsers and other clients that verify them. Default: those of --listen and --advertise, and localhost. Used only when the first certificate is issued.")
     private List<String> hosts = List.of();
 
     @Option(
@@ -110,7 +110,7 @@ final class CoordinatorRunner {
             split = ",",
             description =
                     "Let only pages of these origins call the API from a browser, such as"
-                            + " https://example.org. Default: those of any.")
+                            + " https://example.org. Default: any origin.")
     private List<String> corsOrigins = List.of(GatewayOptions.ANY_ORIGIN);
 
     @Option(
@@ -118,13 +118,13 @@ final class CoordinatorRunner {
             paramLabel = "NAME=MODEL",
             split = ",",
             description =
-                    "Let callers have a model of the pool by another name, too, such as"
-                            + " 'claude-*=qwen3-8b-q8_0'; * stands for anything.")
+                    "Additional name under which callers can request a model, such as"
+                            + " 'claude-*=qwen3-8b-q8_0'; * is a wildcard.")
     private Map<String, String> modelAliases = new LinkedHashMap<>();
 
     @Option(
             names = "--no-route-headers",
-            description = "Do not tell in x-sahkar-* headers which workers an answer came from.")
+            description = "Omit the x-sahkar-* headers that name the workers behind a response.")
     private boolean noRouteHeaders;
 
     @Option(
@@ -132,7 +132,7 @@ final class CoordinatorRunner {
             paramLabel = "nothing|pool|names",
             defaultValue = "pool",
             description = {
-                "What who shows no API key may see of the pool, in a browser and at /v1/pool: nothing, models and machines by labels, or machines by their names. Default: ${DEFAULT-VALUE}."
+                "What visitors without an API key see of the pool, in a browser and at /v1/pool: nothing, models and machines under anonymous labels (pool), or machines by name (names). Default: ${DEFAULT-VALUE}."
             })
     private PageVisibility visitors = PageVisibility.POOL;
 
@@ -140,8 +140,8 @@ final class CoordinatorRunner {
             names = "--backup",
             paramLabel = "DIR",
             description = {
-                "Keep a backup of each day there, and the last seven. 'off' makes none.",
-                "Default: the folder backups beside the coordinator's data."
+                "Write a daily backup to this folder and keep the last seven. 'off' disables backups.",
+                "Default: the folder 'backups' next to the coordinator's data."
             })
     private @Nullable Path backup;
 
@@ -150,7 +150,7 @@ final class CoordinatorRunner {
             paramLabel = "LINE",
             defaultValue = "",
             description =
-                    "Run this with /bin/sh for each backup, to take it off the machine: it reads the backup, and SAHKAR_BACKUP names its file.")
+                    "Run this with /bin/sh for each backup, to copy it off the machine: the backup is on stdin, and SAHKAR_BACKUP names its file.")
     private String backupCommand = "";
 
     @Option(
@@ -158,13 +158,13 @@ final class CoordinatorRunner {
             paramLabel = "DIR",
             split = ",",
             description =
-                    "Let operators publish the GGUF files of this folder from their browser, as they can a hub's models. Links in it are not followed. Default: no files.")
+                    "Let operators publish this folder's GGUF files from the browser, in addition to hub models. Symbolic links are not followed. Default: no local files.")
     private List<Path> publishFrom = List.of();
 
     @Option(
             names = "--exit-with-parent",
             hidden = true,
-            description = "End when standard input does; for programs that start coordinators.")
+            description = "Exit when stdin closes; for programs that spawn coordinators.")
     private boolean exitWithParent;
 
     /** The clock, with the timeout factor from the command line. */
@@ -189,7 +189,7 @@ final class CoordinatorRunner {
                 .ifPresent(identity -> {
                     throw new CommandFailure(
                             ExitCode.FAILED,
-                            "%s holds a pool of its own, which coordinator %s began; to join another, name a new folder with --data, or move that one away."
+                            "%s holds a pool of its own, created by coordinator %s; to join another pool, choose a new folder with --data, or move this one away."
                                     .formatted(dataPath(), identity.id()));
                 });
     }
@@ -212,7 +212,7 @@ final class CoordinatorRunner {
         if (!conflicts.isEmpty() && !Coordinator.isRunningIn(dataPath())) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "A coordinator cannot listen at %s: stop what does, or choose other ports with --listen and --raft-listen."
+                    "A coordinator cannot listen at %s: stop the process that uses the port, or choose other ports with --listen and --raft-listen."
                             .formatted(String.join(" and ", conflicts)));
         }
     }
@@ -229,7 +229,7 @@ final class CoordinatorRunner {
                             certificateHosts(),
                             System.currentTimeMillis());
             note.accept(
-                    "Co-operative '%s' is founded. Whoever can read %s can make members; %s is for everyone."
+                    "Created co-operative '%s'. Anyone who can read %s can admit nodes; %s is the public CA certificate."
                             .formatted(name, nodeFolder.path(), nodeFolder.publicCertificate()));
         } catch (IdentityException e) {
             throw NodeMembership.toCommandFailure(e);
@@ -357,7 +357,7 @@ final class CoordinatorRunner {
         boolean valid = origin.matches("null|[a-z][a-z0-9+.-]*://[^/]+");
         if (!valid && !origin.equals(GatewayOptions.ANY_ORIGIN)) {
             note.accept(
-                    "--cors-origin: '%s' is no origin such as https://example.org; no browser names it."
+                    "--cors-origin: '%s' is not an origin such as https://example.org, so no browser request will match it."
                             .formatted(input));
         }
         return origin;
@@ -410,9 +410,9 @@ final class CoordinatorRunner {
                         .thenRunAsync(lifetime::end, SHUTDOWN_DELAY);
         lifetime.await();
         if (removed.isDone()) {
-            note.accept("Ended: %s.".formatted(removed.join()));
+            note.accept("Stopped: %s.".formatted(removed.join()));
         } else if (failed.isDone()) {
-            throw new CommandFailure(ExitCode.LOG_FAILED, "Ended: %s.".formatted(failed.join()));
+            throw new CommandFailure(ExitCode.LOG_FAILED, "Stopped: %s.".formatted(failed.join()));
         }
     }
 

@@ -57,7 +57,7 @@ final class CoordinatorStatuses {
         try {
             return Optional.of(future.get());
         } catch (ExecutionException | CancellationException e) {
-            LOG.debug("a coordinator does not say how it is", e);
+            LOG.debug("a coordinator did not return its status", e);
             return Optional.empty();
         }
     }

@@ -13,8 +13,8 @@ final class DataOptions {
             paramLabel = "DIR",
             description = {
                 "Keep data under this folder. Default: ~/.local/share/sahkar.",
-                "Each coordinator and each worker on one machine needs a folder of its own below it;"
-                        + " that of a second worker is another --data."
+                "Each coordinator and each worker on a machine needs its own subfolder;"
+                        + " give a second worker a different --data."
             })
     private @Nullable Path data;
 
@@ -37,7 +37,7 @@ final class DataOptions {
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "The data folder %s cannot be made (%s); choose another with --data."
+                    "The data folder %s cannot be created (%s); choose another with --data."
                             .formatted(folder, FileErrors.reason(e)),
                     e);
         }

@@ -28,11 +28,11 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "demo",
         description = {
-            "Show the whole thing at work on this machine.",
+            "Run a complete demo pool on this machine.",
             "",
-            "It starts a coordinator, three worker processes, and a small model of which each worker holds a third.",
+            "Starts a coordinator and three worker processes, each holding a third of a small model.",
             "",
-            "With a PROMPT it prints the answer and exits. Without, it shows the chain, the addresses and a curl line, opens a conversation, and stays until Ctrl-C. Nothing is left behind.",
+            "With a PROMPT, prints the completion and exits. Without one, shows the route, the addresses and a curl example, opens a chat, and runs until Ctrl-C. Leaves no files or processes behind.",
             ""
         },
         footer = {
@@ -60,14 +60,14 @@ final class DemoCommand extends Subcommand {
             names = "--workers",
             paramLabel = "N",
             description =
-                    "How many workers; each holds a part of the model. Default: 3, or 5 with --chaos.")
+                    "Number of workers; each holds a part of the model. Default: 3, or 5 with --chaos.")
     private @Nullable Integer workers;
 
     @Option(
             names = "--chaos",
             description = {
-                "Kill a worker in the middle of every answer, and watch the text go on.",
-                "The first worker of the chain, one between and the last are killed in turn, and started again. A stage that is computed again rounds otherwise, so where two tokens are nearly even an answer may go on in other words: then it is said where, and how even they were. At the end stand the pauses. The exit code is 0 if every answer was whole and one that the model might have given without a kill."
+                "Kill a worker during every generation, and watch the text continue.",
+                "The first, a middle and the last worker of the route are killed in turn and restarted. A recomputed stage rounds differently, so the text may diverge where two tokens are almost equally likely; the demo then shows where, and how close they were. Pause statistics follow at the end. The exit code is 0 if every completion finished and could have been generated without a kill."
             })
     private boolean chaos;
 
@@ -75,24 +75,24 @@ final class DemoCommand extends Subcommand {
             names = "--kills",
             paramLabel = "N",
             description =
-                    "With --chaos: how many workers are killed. Default: 3 with a PROMPT, without one as many as until Ctrl-C.")
+                    "With --chaos: number of workers to kill. Default: 3 with a PROMPT, otherwise until Ctrl-C.")
     private @Nullable Integer kills;
 
     @Option(
             names = "--tokens",
             paramLabel = "N",
             description =
-                    "With --chaos: most tokens of an answer. Default: what the model says in 15 seconds, 48 to 300.")
+                    "With --chaos: maximum tokens per completion. Default: what the model generates in 15 seconds, from 48 to 300.")
     private @Nullable Integer tokens;
 
     @Option(
             names = "--model",
             paramLabel = "MODEL",
             description =
-                    "Another model than the bundled Sahkar Tiny: a GGUF file, or one of a hub as 'sahkar publish' takes it, such as hf.co/USER/REPO:Q4_K_M. Each worker gets memory for two parts of it.")
+                    "Use this model instead of the bundled Sahkar Tiny: a GGUF file, or a hub model as for 'sahkar publish', such as hf.co/USER/REPO:Q4_K_M. Each worker gets enough memory for two shards.")
     private @Nullable String model;
 
-    @Parameters(paramLabel = "PROMPT", arity = "0..*", description = "What to ask.")
+    @Parameters(paramLabel = "PROMPT", arity = "0..*", description = "The prompt.")
     private List<String> prompt = List.of();
 
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
@@ -111,7 +111,7 @@ final class DemoCommand extends Subcommand {
                     ExitCode.USAGE, "--kills takes 1 or more, --tokens 4 or more.");
         }
         if (!chaos && (kills != null || tokens != null)) {
-            throw new CommandFailure(ExitCode.USAGE, "--kills and --tokens go with --chaos.");
+            throw new CommandFailure(ExitCode.USAGE, "--kills and --tokens require --chaos.");
         }
         Time time = timeouts.time();
         String modelName =
@@ -180,7 +180,7 @@ final class DemoCommand extends Subcommand {
         String promptText = String.join(" ", prompt);
         int defaultCount = promptText.isEmpty() ? Integer.MAX_VALUE : CHAOS_ROUNDS;
         if (promptText.isEmpty() && kills == null) {
-            note("Ctrl-C ends it.");
+            note("Press Ctrl-C to stop.");
         }
         return demo.run(promptText, kills == null ? defaultCount : kills);
     }

@@ -261,7 +261,7 @@ final class Diagnosis {
                 Stream.of(" is fetching ", " is loading ", "in a moment")
                         .anyMatch(reason::contains);
         return inProgress
-                ? "wait; sahkar status shows how far it is"
+                ? "wait; sahkar status shows the progress"
                 : FindingType.BLOCKS_UNSERVED.remedy();
     }
 

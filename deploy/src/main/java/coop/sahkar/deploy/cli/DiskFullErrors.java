@@ -49,10 +49,10 @@ final class DiskFullErrors {
                                 nearestExisting(folder).toFile().getUsableSpace() < MIN_FREE_BYTES)
                         .map(Path::toString)
                         .collect(Collectors.joining(" and "));
-        return "%s: make room %s, or name a folder on another disk with --data."
+        return "%s: free some space %s, or choose a folder on another disk with --data."
                 .formatted(
                         message.replaceFirst("\\.$", ""),
-                        full.isEmpty() ? "where this writes" : "for " + full);
+                        full.isEmpty() ? "where this command writes" : "for " + full);
     }
 
     private static Path nearestExisting(Path folder) {

@@ -18,9 +18,9 @@ import picocli.CommandLine.Option;
 @Command(
         name = "doctor",
         description = {
-            "Look at this machine and its pool, and say what is wrong, most urgent first, and what mends it.",
+            "Diagnose this machine and its pool, and suggest fixes.",
             "",
-            "It looks at disks, clocks, certificates, memory, versions and backups, at whether others reach this machine, and at models that lack blocks or that one worker's end would break. It changes nothing. Exit code 1 means that answers fail, or will any moment.",
+            "Checks disks, clocks, certificates, memory, versions, backups, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
             ""
         },
         footer = {"", "Examples:", "  sahkar doctor", "  sahkar doctor --data /srv/sahkar --json"})
@@ -47,7 +47,7 @@ final class DoctorCommand extends Subcommand {
 
     private static String text(List<Finding> findings) {
         return findings.isEmpty()
-                ? "Nothing is wrong that can be seen from here."
+                ? "No problems found from this machine."
                 : findings.stream()
                         .map(finding ->
                                 "%-6s%s.%n      -> %s"

@@ -28,14 +28,14 @@ final class DraftBenchOptions {
     @Option(
             names = "--drafts",
             description =
-                    "Instead of one answer of random weights, measure answers of the bundled model, or of --model, with drafts beside the same without: first with guesses from their own text, then with those of a draft model, too. Drafts are for workers that are far from each other: add --delay 25.")
+                    "Benchmark speculative decoding on the bundled model or --model: compare completions with and without drafts, first with draft tokens looked up in the text, then also from a draft model. Drafts help when workers are far apart: add --delay 25.")
     private boolean enabled;
 
     @Option(
             names = "--draft-model",
             paramLabel = "FILE.gguf",
             description =
-                    "With --drafts and --model: a small model with the same tokens, which guesses for it.")
+                    "With --drafts and --model: a small draft model with the same vocabulary.")
     private @Nullable Path draftModelFile;
 
     /**
@@ -55,7 +55,7 @@ final class DraftBenchOptions {
     void validate(boolean hasModel) {
         if (draftModelFile != null && !(enabled && hasModel)) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "--draft-model goes with --drafts and --model.");
+                    ExitCode.USAGE, "--draft-model requires --drafts and --model.");
         }
         ModelFile.requireReadable(draftModelFile);
     }
@@ -97,7 +97,7 @@ final class DraftBenchOptions {
                 lifetime.add(DemoDraftModel.publish(pool, workload.draftModel().get()));
                 var _ = bench.run(WARM_UP_ROUNDS);
                 pool.setDelay(workload.delayMillis());
-                steps.accept("measuring drafts of the draft model, too");
+                steps.accept("measuring drafts from the draft model, too");
                 results.put("from a draft model, too", bench.run(workload.rounds()));
             }
             return results;
@@ -109,13 +109,12 @@ final class DraftBenchOptions {
     /** Formats the results as a table. */
     static String table(Map<String, DraftBench.Result> results) {
         Table table =
-                new Table(
-                        "drafts", "without, tok/s", "with, tok/s", "ratio", "middle half", "pairs");
+                new Table("drafts", "without, tok/s", "with, tok/s", "ratio", "quartiles", "pairs");
         results.forEach((source, result) -> table.row(result.speeds().cells(source)));
         StringBuilder text = new StringBuilder(table.toString()).append('\n');
         results.forEach((source, result) ->
                 text.append(
-                        "%s: %d of %d answers said the same with and without drafts%n"
+                        "%s: %d of %d completions were identical with and without drafts%n"
                                 .formatted(source, result.same(), result.speeds().base().size())));
         return text.toString();
     }

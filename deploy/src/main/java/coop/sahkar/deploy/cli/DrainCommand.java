@@ -19,10 +19,10 @@ import picocli.CommandLine.Option;
 @Command(
         name = "drain",
         description = {
-            "Have the worker of this machine hand over what runs on it, and leave.",
+            "Drain this machine's worker and stop it.",
             "",
-            "The same as Ctrl-C in its terminal: whoever reads an answer that flows through it gets it to the end. Returns when it has left.",
-            "What only this worker serves is said first: it goes on with that until others have it, for as long as its --drain-timeout allows. What nobody took is said in the end.",
+            "The same as Ctrl-C in the worker's terminal: running generations are handed over and complete normally. Returns when the worker has exited.",
+            "Layers that only this worker serves are listed first; it keeps serving them until other workers take over, up to its --drain-timeout. Layers that no worker took over are listed at the end.",
             ""
         },
         footer = {
@@ -31,7 +31,7 @@ import picocli.CommandLine.Option;
             "  sahkar drain",
             "  sahkar drain --data /srv/second-worker",
             "",
-            "What comes next: 'sahkar worker' brings it back; what it fetched is still there."
+            "Next steps: 'sahkar worker' starts it again; its downloaded shards are kept."
         })
 final class DrainCommand extends Subcommand {
     @Mixin private DataOptions data = new DataOptions();
@@ -39,7 +39,7 @@ final class DrainCommand extends Subcommand {
 
     @Option(
             names = "--no-wait",
-            description = "Tell it and return, without waiting until it has left.")
+            description = "Signal the worker and return without waiting for it to exit.")
     private boolean noWait;
 
     @Override
@@ -51,7 +51,7 @@ final class DrainCommand extends Subcommand {
                         .orElseThrow(() ->
                                 new CommandFailure(
                                         ExitCode.FAILED,
-                                        "No worker runs on the data folder %s; --data names another."
+                                        "No worker is running with the data folder %s; choose another with --data."
                                                 .formatted(folder)));
         String id = WorkerIdentity.readId(folder).orElse("");
         Optional<PoolStatus> before = status();
@@ -59,19 +59,20 @@ final class DrainCommand extends Subcommand {
         if (!worker.supportsNormalTermination()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "This system cannot ask process %d to leave; press Ctrl-C in its terminal."
+                    "This system cannot signal process %d to drain; press Ctrl-C in its terminal."
                             .formatted(worker.pid()));
         }
         if (!worker.destroy()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "Process %d could not be told; is it another user's?".formatted(worker.pid()));
+                    "Process %d could not be signalled; does it belong to another user?"
+                            .formatted(worker.pid()));
         }
         if (noWait) {
             note("The worker (process %d) is leaving".formatted(worker.pid()));
             return ExitCode.OK;
         }
-        note("The worker (process %d) hands over what runs on it".formatted(worker.pid()));
+        note("The worker (process %d) is handing over its sessions".formatted(worker.pid()));
         awaitExit(worker);
         note(resultMessage(before, status(), id));
         return ExitCode.OK;
@@ -93,7 +94,7 @@ final class DrainCommand extends Subcommand {
         return unreplicated.isEmpty()
                 ? Optional.empty()
                 : Optional.of(
-                        "Only this worker serves %s, and would be missed: it goes on until others do, as long as it has time"
+                        "Only this worker serves %s: it keeps serving until other workers take over or its drain timeout expires"
                                 .formatted(join(unreplicated)));
     }
 
@@ -101,13 +102,13 @@ final class DrainCommand extends Subcommand {
     static String resultMessage(
             Optional<PoolStatus> before, Optional<PoolStatus> after, String id) {
         if (after.isEmpty()) {
-            return "It has left; no coordinator answers that could say whether something is missing now";
+            return "The worker has left; no coordinator is reachable to check for missing layers";
         }
         List<Layers> missing = new ArrayList<>(new LayerCoverage(after.get()).missingWithout(id));
         before.ifPresent(earlier -> missing.removeAll(new LayerCoverage(earlier).missing()));
         return missing.isEmpty()
-                ? "It has left"
-                : "It has left, and nobody serves %s now: 'sahkar worker' brings it back, and 'sahkar status' says what others lack"
+                ? "The worker has left"
+                : "The worker has left, and no worker serves %s now: 'sahkar worker' starts it again, and 'sahkar status' shows what the others lack"
                         .formatted(join(missing));
     }
 
@@ -128,7 +129,7 @@ final class DrainCommand extends Subcommand {
             worker.onExit().get();
         } catch (ExecutionException | CancellationException e) {
             throw new CommandFailure(
-                    ExitCode.FAILED, "Whether it has left cannot be seen: " + e.getMessage(), e);
+                    ExitCode.FAILED, "Cannot wait for the worker to exit: " + e.getMessage(), e);
         }
     }
 }

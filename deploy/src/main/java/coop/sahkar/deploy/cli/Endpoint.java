@@ -85,7 +85,7 @@ record Endpoint(String host, int port) {
         if (address == null) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "No machine is called %s; listen at an address of this one, such as 127.0.0.1:%d."
+                    "Unknown host %s; listen on an address of this machine, such as 127.0.0.1:%d."
                             .formatted(host, port));
         }
         try {
@@ -93,7 +93,7 @@ record Endpoint(String host, int port) {
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "%s is no address of this machine (%s); listen at one that is, and if others reach it under %s, say so with --advertise."
+                    "%s is not an address of this machine (%s); listen on a local address, and add --advertise if others reach this machine as %s."
                             .formatted(host, e.getMessage(), host),
                     e);
         }

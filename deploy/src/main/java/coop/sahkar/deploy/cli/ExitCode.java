@@ -37,16 +37,16 @@ public final class ExitCode {
     /** The descriptions that {@code --help} lists. */
     static final List<String> DESCRIPTIONS =
             List.of(
-                    " 0:done",
-                    " 1:tried and failed; the sentence on stderr says why",
+                    " 0:success",
+                    " 1:failed; see the message on stderr",
                     " 2:the command line or a setting is wrong",
                     " 3:no coordinator answers",
-                    " 4:no worker holds some blocks of the model",
+                    " 4:some layers of the model are not served by any worker",
                     " 5:no such model is published",
-                    " 6:no room now; try again later",
+                    " 6:the pool is at capacity; try again later",
                     " 7:the coordinator's log cannot be written, for example on a full disk",
-                    " 8:the others have removed this coordinator from the pool",
-                    "130:ended by Ctrl-C");
+                    " 8:this coordinator was removed from the pool",
+                    "130:interrupted by Ctrl-C");
 
     private ExitCode() {}
 

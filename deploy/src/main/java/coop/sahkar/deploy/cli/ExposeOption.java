@@ -9,7 +9,7 @@ final class ExposeOption {
             names = "--expose-without-encryption",
             description = {
                 "Allow --listen with an address that other machines can reach, although this node has not joined a co-operative ('sahkar identity').",
-                "Everyone on the way can then read prompts and answers, and everyone who can connect can use the pool."
+                "Anyone on the network path can then read prompts and responses, and anyone who can connect can use the pool."
             })
     private boolean allowed;
 
@@ -35,7 +35,7 @@ final class ExposeOption {
             }
             throw new CommandFailure(
                     failure.exitCode(),
-                    "%s It listened there at its last start; --listen 127.0.0.1:%d keeps it to this machine."
+                    "%s The address is from its previous start; --listen 127.0.0.1:%d restricts it to this machine."
                             .formatted(failure.getMessage(), addresses.listen().port()),
                     failure);
         }
@@ -54,7 +54,7 @@ final class ExposeOption {
             if (!allowed && !encrypted && !endpoint.isLoopback()) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
-                        "%s can be reached from other machines, and nothing is encrypted there: everyone on the way could read prompts and answers. Found a co-operative ('sahkar coordinator init'), or join one (--join FILE), or add --expose-without-encryption if that is all right in your network."
+                        "%s can be reached from other machines and is not encrypted: anyone on the network path could read prompts and responses. Create a co-operative ('sahkar coordinator init'), join one (--join FILE), or add --expose-without-encryption if you trust your network."
                                 .formatted(endpoint));
             }
         }

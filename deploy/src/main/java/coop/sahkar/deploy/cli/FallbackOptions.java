@@ -25,22 +25,22 @@ final class FallbackOptions {
 
     @Option(
             names = "--fallback",
-            paramLabel = "WHO",
+            paramLabel = "PROVIDER",
             split = ",",
             description = {
-                "Ask this one when the pool cannot answer; several, separated by commas, are tried in turn. A name of 'sahkar providers', alone or as NAME/MODEL, or the base URL of an OpenAI-compatible service as URL#MODEL.",
+                "Use this provider when the pool cannot serve the request; several, separated by commas, are tried in order. Give a name from 'sahkar providers', alone or as NAME/MODEL, or the base URL of an OpenAI-compatible service as URL#MODEL.",
                 "Keys come from the environment; for a URL, FALLBACK_API_KEY."
             })
     private List<String> fallbacks = List.of();
 
     @Option(
             names = "--allow-training",
-            description = "Let fallbacks be asked that may train on what they are sent.")
+            description = "Allow fallback providers that may train on your data.")
     private boolean allowTraining;
 
     @Option(
             names = "--allow-continuing",
-            description = "Let another provider go on where one broke off in mid-answer.")
+            description = "Let another provider continue a generation that failed midway.")
     private boolean allowContinuing;
 
     /** A client and the model name to use with it. */
@@ -149,7 +149,7 @@ final class FallbackOptions {
         String key = System.getenv().getOrDefault(entry.keyVariable(), "");
         if (key.isBlank()) {
             throw new IllegalArgumentException(
-                    "%s wants a key; set %s".formatted(name, entry.keyVariable()));
+                    "%s needs an API key; set %s".formatted(name, entry.keyVariable()));
         }
         return entry.provider(key, slash < 0 ? "" : spec.substring(slash + 1), aliases);
     }

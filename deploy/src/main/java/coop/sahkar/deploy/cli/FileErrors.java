@@ -14,7 +14,7 @@ final class FileErrors {
         return switch (error) {
             case NoSuchFileException _ -> "there is no such file or folder";
             case AccessDeniedException _ -> "permission denied";
-            case FileAlreadyExistsException _ -> "a file is in its place";
+            case FileAlreadyExistsException _ -> "a file with that name exists";
             case FileSystemException e when e.getReason() != null -> e.getReason();
             default -> String.valueOf(error.getMessage());
         };

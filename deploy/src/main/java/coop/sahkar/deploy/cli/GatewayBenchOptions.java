@@ -16,28 +16,28 @@ final class GatewayBenchOptions {
     @Option(
             names = "--gateway",
             description =
-                    "Instead of a chain, put a gateway under load: many streams at once, from a head that makes up its tokens; what a token takes from it to its reader, beside readers that take nothing too, and memory.")
+                    "Load-test a gateway instead: many concurrent streams from a fake head. Measures token latency from head to client, also alongside clients that never read, and memory use.")
     private boolean enabled;
 
     @Option(
             names = "--connections",
             paramLabel = "N",
             defaultValue = "1000",
-            description = "With --gateway: streams at once. Default: 1000.")
+            description = "With --gateway: concurrent streams. Default: 1000.")
     private int connections;
 
     @Option(
             names = "--slow",
             paramLabel = "N",
             defaultValue = "50",
-            description = "With --gateway: readers beside them that take nothing. Default: 50.")
+            description = "With --gateway: additional clients that never read. Default: 50.")
     private int stalledClients;
 
     @Option(
             names = "--pace",
             paramLabel = "N",
             defaultValue = "5",
-            description = "With --gateway: tokens of each answer in a second. Default: 5.")
+            description = "With --gateway: tokens per second of each stream. Default: 5.")
     private int tokensPerSecond;
 
     boolean enabled() {

@@ -58,7 +58,7 @@ record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembership iden
         reply.getTokensList()
                 .forEach(token ->
                         text.append(
-                                "A token lets in %d more as %s until %s.%n"
+                                "A join token admits %d more with role %s until %s.%n"
                                         .formatted(
                                                 token.getUsesLeft(),
                                                 Role.fromWire(token.getRole()).word(),
@@ -116,7 +116,7 @@ record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembership iden
                                 IdentityGrpc.newBlockingStub(channel)
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
                 (address, status) ->
-                        "The coordinator at %s refuses: %s."
+                        "The coordinator at %s rejected the request: %s."
                                 .formatted(address, status.getDescription()));
     }
 }

@@ -21,11 +21,11 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "identity",
         description = {
-            "Say who belongs to a co-operative: certificates for its nodes, so that pools beyond one machine are encrypted and closed.",
+            "Manage the certificates and join tokens of a co-operative.",
             "",
-            "'sahkar coordinator init' founds a co-operative; init here does the same for the data of a coordinator that is there already and does not run. token makes a token with which others join; it contains where coordinators are, how to know them, and a secret. Workers and new coordinators join with it when they start (--join); join here is for publishers. list shows who has joined, revoke has a node's certificates refused everywhere from now on.",
+            "Certificates make a pool that spans several machines encrypted and closed. 'sahkar coordinator init' creates a co-operative; 'init' here does the same for an existing, stopped coordinator. 'token' issues a join token, which contains the coordinators' addresses, what is needed to verify them, and a secret. Workers and new coordinators use it at startup (--join); 'join' here is for publishers. 'list' shows the nodes that have joined; 'revoke' makes the whole pool reject a node's certificates.",
             "",
-            "token, list and revoke take the certificate of a coordinator: run them as its user on its machine. Tokens are made, and certificates renewed, by coordinators that have the authority's key, tls/authority.pem: the first one, and others to whose folders it was copied.",
+            "token, list and revoke need a coordinator's certificate: run them on its machine, as its user. Only coordinators that have the CA key, tls/authority.pem, issue tokens and renew certificates: the first coordinator, and any other that you copy the key to.",
             ""
         },
         footer = {
@@ -61,21 +61,21 @@ final class IdentityCommand extends Subcommand {
             index = "1",
             arity = "0..1",
             paramLabel = "ROLE/ID",
-            description = "Whom to revoke, such as worker/w-x2k4m7ab.")
+            description = "The node to revoke, such as worker/w-x2k4m7ab.")
     private @Nullable String node;
 
     @Option(
             names = "--name",
             paramLabel = "NAME",
             defaultValue = "pool",
-            description = "init: what the co-operative is called. Default: ${DEFAULT-VALUE}.")
+            description = "init: name of the co-operative. Default: ${DEFAULT-VALUE}.")
     private String name = "pool";
 
     @Option(
             names = "--id",
             paramLabel = "NAME",
             description =
-                    "init, join: what the node is called among those of its kind. Default: as the data folder says, else 'coordinator' or 'client'.")
+                    "init, join: the node's id, unique within its role. Default: the id in the data folder, otherwise 'coordinator' or 'client'.")
     private @Nullable String id;
 
     @Option(
@@ -83,7 +83,7 @@ final class IdentityCommand extends Subcommand {
             paramLabel = "NAME",
             split = ",",
             description = {
-                "init, join: names and addresses that users reach this coordinator under, for browsers and other programs that look at them."
+                "init, join: host names and addresses for this coordinator's certificate, for browsers and other clients that verify them."
             })
     private List<String> hosts = List.of("127.0.0.1", "localhost");
 
@@ -92,14 +92,14 @@ final class IdentityCommand extends Subcommand {
             paramLabel = "ROLE",
             defaultValue = "worker",
             description =
-                    "token: what who joins becomes: worker, coordinator, or client, which may publish models. Default: ${DEFAULT-VALUE}.")
+                    "token: role of the joining node: worker, coordinator, or client (may publish models). Default: ${DEFAULT-VALUE}.")
     private Role role = Role.WORKER;
 
     @Option(
             names = "--uses",
             paramLabel = "N",
             defaultValue = "1",
-            description = "token: how many may join with it. Default: ${DEFAULT-VALUE}.")
+            description = "token: how many nodes may join with it. Default: ${DEFAULT-VALUE}.")
     private int uses = 1;
 
     @Option(
@@ -107,7 +107,7 @@ final class IdentityCommand extends Subcommand {
             paramLabel = "N",
             converter = TimeSpan.Minutes.class,
             defaultValue = "60",
-            description = "token: how long it lasts. Default: ${DEFAULT-VALUE}.")
+            description = "token: how long it is valid. Default: ${DEFAULT-VALUE}.")
     private int minutes = 60;
 
     @Override
@@ -159,9 +159,9 @@ final class IdentityCommand extends Subcommand {
                                 folder.publicCertificate().toString()),
                 () ->
                         """
-                        Co-operative '%s' is founded; coordinator '%s' has a certificate.
-                          keys          %s (whoever can read it can make members)
-                          for everyone  %s
+                        Created co-operative '%s'; coordinator '%s' has a certificate.
+                          private keys    %s (anyone who can read them can admit nodes)
+                          CA certificate  %s
                         """
                                 .formatted(
                                         name, nodeId, folder.path(), folder.publicCertificate()));
@@ -219,7 +219,7 @@ final class IdentityCommand extends Subcommand {
         if (parts.length != 2) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "Say whom to revoke, with what it is: worker/%s."
+                    "Specify the node to revoke as ROLE/ID, such as worker/%s."
                             .formatted(node == null ? "w-x2k4m7ab" : node));
         }
         try {
@@ -231,7 +231,7 @@ final class IdentityCommand extends Subcommand {
                     "A node is a worker, coordinator or client, not a " + parts[0] + ".",
                     e);
         }
-        note("The certificates of %s count no more.".formatted(node));
+        note("Revoked the certificates of %s.".formatted(node));
     }
 
     /**
@@ -243,12 +243,12 @@ final class IdentityCommand extends Subcommand {
         if (!local.hasCertificate() && Identity.read(data.path("coordinator")).isPresent()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "The pool of this machine's coordinator is open, and has no members to know. To close it, end the coordinator, found its co-operative with 'sahkar identity init', and start it again.");
+                    "This machine's coordinator runs an open pool, which has no node certificates. To close it, stop the coordinator, run 'sahkar identity init', and start it again.");
         }
         if (!local.hasCertificate()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "%s holds no coordinator's certificate: run this where the coordinator runs, or name its folder with --data."
+                    "%s has no coordinator certificate: run this on the coordinator's machine, or specify its folder with --data."
                             .formatted(local.folder().path()));
         }
         return new IdentityClient(pool.withDataFolder(data.explicitFolder()).addresses(), local);

@@ -25,7 +25,7 @@ final class JoinTokenOption {
             names = "--join",
             paramLabel = "FILE",
             description = {
-                "Join a co-operative first, with the token in this file, or on standard input for -. The environment can hold the token itself (SAHKAR_JOIN). It is used once: the certificate is kept in the data folder and renewed by itself."
+                "First join a co-operative with the token in this file, or on stdin for -. SAHKAR_JOIN may hold the token itself. The token is used once: the certificate is stored in the data folder and renewed automatically."
             })
     private @Nullable String source;
 

@@ -19,16 +19,16 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "keys",
         description = {
-            "Make, list and end API keys of the pool.",
+            "Create, list and revoke API keys.",
             "",
             OperatorOptions.AUTH_HELP,
-            "A member's own key makes, lists and ends keys of the member's account.",
+            "With their own key, members can create, list and revoke the keys of their own account.",
             ""
         },
         footer = {
             "",
             "Examples:",
-            "  sahkar keys create --account asha              a member's key, shown this once",
+            "  sahkar keys create --account asha              a member key, shown only once",
             "  sahkar keys create --account asha --role operator",
             "  sahkar keys create --account website --role service --tier member",
             "  sahkar keys list",
@@ -58,33 +58,34 @@ final class KeysCommand extends Subcommand {
             paramLabel = "KEY-ID",
             arity = "0..1",
             defaultValue = "",
-            description = "revoke: the key's id, as list shows it.")
+            description = "revoke: the key's id, as shown by 'list'.")
     private String keyId = "";
 
     @Option(
             names = "--account",
             paramLabel = "NAME",
-            description = "create: whose key; a new name makes an account. Default: your own.")
+            description =
+                    "create: the account that owns the key; a new name creates an account. Default: your own.")
     private String account = "";
 
     @Option(
             names = "--role",
             paramLabel = "ROLE",
             description =
-                    "create: what may be done with this key, and with no other. An operator runs the"
-                            + " pool, a member minds the own keys, a service only asks. Default:"
-                            + " as the account's first key; member for a new account.")
+                    "create: the permissions of this key only. An operator administers the"
+                            + " pool, a member manages their own keys, a service only sends requests. Default:"
+                            + " the role of the account's first key; member for a new account.")
     private String role = "";
 
     @Option(
             names = "--tier",
             paramLabel = "TIER",
             description =
-                    "create: the account's tier from now on, whose limits 'sahkar policy' shows."
-                            + " New accounts: member.")
+                    "create: sets the account's tier; 'sahkar policy' shows each tier's limits."
+                            + " Default for new accounts: member.")
     private String tier = "";
 
-    @Option(names = "--label", paramLabel = "WORDS", description = "create: what the key is for.")
+    @Option(names = "--label", paramLabel = "TEXT", description = "create: what the key is for.")
     private String label = "";
 
     @Mixin private OutputOption output = new OutputOption();
@@ -112,7 +113,7 @@ final class KeysCommand extends Subcommand {
         fields.put("key", created.getSecret());
         output.print(out(), () -> fields, created::getSecret);
         note(
-                "This is %s of account %s (%s, tier %s). It is shown this once; only its hash is kept."
+                "Created %s for account %s (%s, tier %s). The key is shown only once; only its hash is stored."
                         .formatted(key.getId(), key.getAccount(), key.getRole(), key.getTier()));
         return ExitCode.OK;
     }
@@ -126,13 +127,13 @@ final class KeysCommand extends Subcommand {
                 () -> keys.stream().map(KeysCommand::fields).toList(),
                 () ->
                         keys.isEmpty()
-                                ? "No keys yet; make one with 'sahkar keys create --account NAME'."
+                                ? "No keys yet; create one with 'sahkar keys create --account NAME'."
                                 : table(keys));
         return ExitCode.OK;
     }
 
     private static Table table(List<KeyMessage> keys) {
-        Table table = new Table("KEY", "ACCOUNT", "ROLE", "TIER", "MADE", "STATE", "LABEL");
+        Table table = new Table("KEY", "ACCOUNT", "ROLE", "TIER", "CREATED", "STATE", "LABEL");
         keys.forEach(key ->
                 table.row(
                         key.getId(),
@@ -140,7 +141,7 @@ final class KeysCommand extends Subcommand {
                         key.getRole(),
                         key.getTier(),
                         HumanFormat.timestamp(key.getCreatedAtMillis()),
-                        key.getRevokedAtMillis() == 0 ? "good" : "revoked",
+                        key.getRevokedAtMillis() == 0 ? "active" : "revoked",
                         key.getLabel()));
         return table;
     }
@@ -148,14 +149,14 @@ final class KeysCommand extends Subcommand {
     private int revoke() {
         if (keyId.isEmpty()) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "Name the key to end; 'sahkar keys list' shows their ids.");
+                    ExitCode.USAGE, "Specify the key to revoke; 'sahkar keys list' shows the ids.");
         }
         RevokeKeyRequest request = RevokeKeyRequest.newBuilder().setKeyId(keyId).build();
         KeyMessage revoked = operator.call(stub -> stub.revokeKey(request)).getKey();
         output.print(
                 out(),
                 () -> fields(revoked),
-                () -> "%s of %s is good no more.".formatted(revoked.getId(), revoked.getAccount()));
+                () -> "Revoked %s of account %s.".formatted(revoked.getId(), revoked.getAccount()));
         return ExitCode.OK;
     }
 

@@ -30,7 +30,7 @@ final class LayerCoverage {
         /** For example {@code layers 0-3 of tiny}. */
         @Override
         public String toString() {
-            return "blocks %s of %s".formatted(spans, modelName());
+            return "layers %s of %s".formatted(spans, modelName());
         }
     }
 

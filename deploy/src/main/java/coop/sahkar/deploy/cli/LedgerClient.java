@@ -30,7 +30,7 @@ final class LedgerClient {
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                         .read(request)),
                 (address, status) ->
-                        "The coordinator at %s cannot show its books: %s"
+                        "The coordinator at %s cannot return the ledger: %s"
                                 .formatted(address, status.getDescription()));
     }
 

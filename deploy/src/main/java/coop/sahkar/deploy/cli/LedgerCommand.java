@@ -19,19 +19,19 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "ledger",
         description = {
-            "Show the co-operative's books: who gave tokens, and who used them.",
+            "Show the ledger: credits earned and spent by each account.",
             "",
-            "Whoever computes earns micro-credits for each token through each block, whoever asks spends them; what one has, others owe, so all balances together are zero. Coordinators count both themselves and post the sums every few seconds. Callers without an account are paid for by the account 'commons'. Credits cannot be bought, and not handed on. Whoever gave much lately and used little gets more turns when requests wait.",
+            "Workers earn micro-credits for each token through each layer, and callers spend them, so all balances sum to zero. Coordinators count both sides themselves and post the totals every few seconds. The account 'commons' pays for callers without an account. Credits cannot be bought or transferred. Accounts that recently contributed much and used little get a higher scheduling weight when requests are queued.",
             "",
-            "Nobody proves yet whose a worker is: it earns for the account that its donor named with 'sahkar worker --owner'. Everybody who reaches a coordinator can read the books.",
+            "Worker ownership is not verified: a worker earns for the account that its donor named with 'sahkar worker --owner'. Anyone who can reach a coordinator can read the ledger.",
             ""
         },
         footer = {
             "",
             "Examples:",
             "  sahkar ledger",
-            "  sahkar ledger export books.csv",
-            "  sahkar ledger export books.json",
+            "  sahkar ledger export ledger.csv",
+            "  sahkar ledger export ledger.json",
             "  sahkar ledger statement alice",
             "  sahkar ledger statement worker/w-3f2a"
         })
@@ -51,27 +51,27 @@ final class LedgerCommand extends Subcommand {
             arity = "0..1",
             defaultValue = "balances",
             description =
-                    "balances, the default; export FILE: accounts and the last postings, as JSON where FILE ends in .json, else CSV; statement NAME: one account, or a worker's by its id.")
+                    "balances (the default); export FILE: accounts and recent postings, as JSON if FILE ends in .json, otherwise as CSV; statement NAME: one account, or a worker's account by the worker's id.")
     private Action action = Action.BALANCES;
 
     @Parameters(
             index = "1",
             paramLabel = "FILE|NAME",
             arity = "0..1",
-            description = "Where to write the export, or whose statement.")
+            description = "The file to export to, or the account of the statement.")
     private @Nullable String argument;
 
     @Option(
             names = "--known",
             description =
-                    "Take what the coordinator knows at the moment. Without it the answer holds everything that any coordinator had posted when it was asked, which needs a majority of them.")
+                    "Read the coordinator's local state, which may be stale. By default the result includes everything that any coordinator had posted before the request, which needs a majority of the coordinators.")
     private boolean allowStale;
 
     @Override
     public Integer call() {
         return switch (action) {
             case BALANCES -> balances();
-            case EXPORT -> export(Path.of(requireArgument("a file to write, such as books.csv")));
+            case EXPORT -> export(Path.of(requireArgument("a file to write, such as ledger.csv")));
             case STATEMENT ->
                     statement(
                             requireArgument("an account, such as one that 'sahkar ledger' lists"));
@@ -137,7 +137,9 @@ final class LedgerCommand extends Subcommand {
                                 accounts,
                                 "postings",
                                 postings),
-                () -> "%d accounts and %d postings are in %s".formatted(accounts, postings, file));
+                () ->
+                        "Exported %d accounts and %d postings to %s"
+                                .formatted(accounts, postings, file));
         return verifyZeroSum(ledger);
     }
 

@@ -31,10 +31,10 @@ final class LedgerReport {
     static String balances(LedgerSnapshot ledger) {
         LedgerHead head = ledger.head();
         if (ledger.accounts().isEmpty()) {
-            return "Nothing has been earned or spent yet. What is asked now is posted within %d s.\n"
+            return "Nothing has been earned or spent yet. New usage is posted within %d s.\n"
                     .formatted(postingIntervalSeconds(head));
         }
-        Table table = new Table("ACCOUNT", "BALANCE", "EARNED", "SPENT", "TURNS", "WORKERS");
+        Table table = new Table("ACCOUNT", "BALANCE", "EARNED", "SPENT", "WEIGHT", "WORKERS");
         for (LedgerAccount account : ledger.accounts()) {
             table.row(
                     account.getName(),
@@ -54,7 +54,7 @@ final class LedgerReport {
                                 head.getSumMicros() == 0
                                         ? "are zero"
                                         : "are " + credits(head.getSumMicros()))
-                + "A token through a block: %d micro-credits in an answer, %d in a prompt. As of %s.\n"
+                + "Price per token and layer: %d micro-credits for completions, %d for prompts. As of %s.\n"
                         .formatted(
                                 head.getAnswerPriceMicros(),
                                 head.getPromptPriceMicros(),
@@ -72,12 +72,12 @@ final class LedgerReport {
         text.append("  balance  %s credits\n".formatted(credits(account.getBalanceMicros())));
         text.append("  earned   %s\n".formatted(credits(account.getEarnedMicros())));
         text.append("  spent    %s\n".formatted(credits(account.getSpentMicros())));
-        text.append("  turns    %d\n".formatted(account.getWeight()));
+        text.append("  weight   %d\n".formatted(account.getWeight()));
         if (account.getWorkersCount() > 0) {
             text.append("  workers  %s\n".formatted(String.join(" ", account.getWorkersList())));
         }
         if (ledger.postings().isEmpty()) {
-            return text.append("\nNo posting of it is kept any more.\n").toString();
+            return text.append("\nNo postings of this account are retained.\n").toString();
         }
         Table table = new Table("TIME (UTC)", "BY", "BATCH", "EARNED", "SPENT");
         for (LedgerPosting posting : ledger.postings()) {
@@ -88,7 +88,7 @@ final class LedgerReport {
                     credits(sum(posting.getEarnedList())),
                     credits(sum(posting.getSpentList())));
         }
-        return text.append("\nThe last postings:\n").append(table).toString();
+        return text.append("\nRecent postings:\n").append(table).toString();
     }
 
     private static long sum(List<LedgerAmount> amounts) {

@@ -19,14 +19,14 @@ final class ListenOptions {
             paramLabel = "HOST:PORT",
             converter = Endpoint.Converter.class,
             description =
-                    "Where workers connect to this one; port 0 picks one. Default: for a worker as at its last start, at first 127.0.0.1:0, this machine only; for publish where the coordinator sees this machine, if it has a certificate.")
+                    "Address where workers connect to this process; port 0 picks a free port. Default for a worker: its previous address, initially 127.0.0.1:0 (this machine only). Default for publish, with a certificate: the local address that routes to the coordinator.")
     private @Nullable Endpoint listen;
 
     @Option(
             names = "--advertise",
             paramLabel = "HOST",
             description =
-                    "The name workers reach this machine under. Default: that of --listen, or the machine's own for 0.0.0.0.")
+                    "Host name that workers use to reach this machine. Default: the host of --listen, or the machine's host name for 0.0.0.0.")
     private @Nullable String advertised;
 
     Endpoint listen() {
@@ -70,7 +70,7 @@ final class ListenOptions {
         if (endpoint.port() != port) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--advertise takes a name without a port: others come to the port of --listen; name %d there, and forward the same."
+                    "--advertise takes a host without a port, because peers connect to the --listen port; listen on port %d and forward that same port."
                             .formatted(endpoint.port()));
         }
         return endpoint.host();

@@ -123,7 +123,7 @@ final class LocalOperatorTools implements OperatorTools {
                                     attributes.isRegularFile() && isModelFile(path.toString()))) {
                 files.limit(MAX_FILES).map(Path::toString).sorted().forEach(found::add);
             } catch (IOException | UncheckedIOException e) {
-                LOG.warn("{} cannot be looked through for models: {}", folder, e.toString());
+                LOG.warn("{} cannot be searched for models: {}", folder, e.toString());
             }
         }
         return found;
@@ -142,7 +142,7 @@ final class LocalOperatorTools implements OperatorTools {
         Optional<Path> file = Optional.of(model).filter(publishableFiles()::contains).map(Path::of);
         if (file.isEmpty() && model.startsWith("/")) {
             throw new IOException(
-                    "%s is no GGUF file of a folder that the coordinator was given with --publish-from."
+                    "%s is not a GGUF file in one of the coordinator's --publish-from folders."
                             .formatted(model));
         }
         GatewayAddress address = gateway;

@@ -24,21 +24,21 @@ final class LogBenchOptions {
     @Option(
             names = "--log",
             description =
-                    "Instead of a chain, write to a log of three nodes, in one process and on this disk: registrations of workers, full batches of usage, and placements, in a pool of 10,000 workers. First each as fast as it goes, then all as often as that pool and 1,000 requests a second need.")
+                    "Benchmark a three-node Raft log instead, in one process on this disk, with worker registrations, full usage batches and placements for a pool of 10,000 workers: first each at maximum rate, then all at the rate that this pool needs for 1,000 requests per second.")
     private boolean enabled;
 
     @Option(
             names = "--writers",
             paramLabel = "N",
             defaultValue = "64",
-            description = "With --log: registrations under way at once. Default: 64.")
+            description = "With --log: concurrent registrations. Default: 64.")
     private int writers;
 
     @Option(
             names = "--seconds",
             paramLabel = "N",
             defaultValue = "15",
-            description = "With --log: length of each part. Default: 15.")
+            description = "With --log: duration of each phase. Default: 15.")
     private int seconds;
 
     boolean enabled() {

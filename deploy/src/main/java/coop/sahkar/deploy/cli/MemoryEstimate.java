@@ -58,7 +58,8 @@ final class MemoryEstimate {
         String neededText =
                 "It takes about %s of memory in the pool".formatted(HumanFormat.bytes(needed));
         if (workers.isEmpty()) {
-            return neededText + ". No worker is here: it answers once workers lend as much.";
+            return neededText
+                    + ". No worker is connected: the model is ready once workers lend that much.";
         }
         long lent = workers.stream().mapToLong(WorkerListing::contributedBytes).sum();
         long used = Math.max(memoryOfOtherModels(pool, name), weightsOfOtherModels(workers, name));
@@ -74,13 +75,13 @@ final class MemoryEstimate {
                                         : ", of which other models use " + HumanFormat.bytes(used));
         long missing = needed - Math.max(0, lent - used);
         if (missing > 0) {
-            return "%s; %s. It answers once %s more are lent."
+            return "%s; %s. The model is ready once workers lend %s more."
                     .formatted(neededText, lentText, HumanFormat.bytes(missing));
         }
         long largest = workers.stream().mapToLong(WorkerListing::contributedBytes).max().orElse(0);
         long unitBytes = largestUnitBytes(model);
         return unitBytes > largest
-                ? "%s; %s. It answers once one worker lends %s, since a part of it takes as much."
+                ? "%s; %s. The model is ready once a single worker lends %s, which its largest indivisible part needs."
                         .formatted(neededText, lentText, HumanFormat.bytes(unitBytes))
                 : "%s; %s.".formatted(neededText, lentText);
     }

@@ -37,7 +37,7 @@ record MemorySize(long bytes) {
             }
             if (bytes.getAsLong() == 0) {
                 throw new TypeConversionException(
-                        "'" + text + "' is nothing; name an amount such as 8G");
+                        "'" + text + "' is zero; specify an amount such as 8G");
             }
             String number = text.strip();
             if (number.matches(MISSING_UNIT)) {
@@ -46,7 +46,7 @@ record MemorySize(long bytes) {
             }
             if (bytes.getAsLong() > MAX_BYTES) {
                 throw new TypeConversionException(
-                        "'" + text + "' is not from a byte to a million gigabytes");
+                        "'" + text + "' is not between one byte and a million gigabytes");
             }
             return new MemorySize(bytes.getAsLong());
         }

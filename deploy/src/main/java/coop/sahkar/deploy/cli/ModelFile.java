@@ -13,7 +13,7 @@ final class ModelFile {
         if (file != null && !Files.isReadable(file)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "%s is no file that can be read; name a GGUF file on this machine."
+                    "%s is not a readable file; specify a GGUF file on this machine."
                             .formatted(file));
         }
     }

@@ -80,7 +80,7 @@ final class ModelLocator {
                                         architecture(model),
                                         model.metadata()
                                                 .text("general.license")
-                                                .orElse("not said")));
+                                                .orElse("unspecified")));
                 return local;
             }
             HubEndpoint hub = HubEndpoint.of(environment);
@@ -169,7 +169,7 @@ final class ModelLocator {
     private static String notFoundMessage(String reference, Map<String, String> environment)
             throws InterruptedException {
         if (reference.matches("(?i)https?://.*")) {
-            return "%s is no address of a hub's model; fetch the file and publish that, with --url and its address if workers can fetch it from there."
+            return "%s is not the URL of a hub model; download the file and publish it, adding --url with this URL if workers can download from it."
                     .formatted(reference);
         }
         Optional<String> similarFile = similarFile(reference);
@@ -186,9 +186,9 @@ final class ModelLocator {
             }
         }
         return similar.isEmpty()
-                ? "%s is no file that can be read; name one that is there, or a hub's model as hf.co/USER/REPO:Q4_K_M."
+                ? "%s is not a readable file; specify an existing file, or a hub model as hf.co/USER/REPO:Q4_K_M."
                         .formatted(reference)
-                : "%s is no file that can be read; of a hub, take %s."
+                : "%s is not a readable file; for a hub model, try %s."
                         .formatted(reference, similar);
     }
 
@@ -242,7 +242,7 @@ final class ModelLocator {
                                     found.fileName(),
                                     files == 1 ? "" : " and %d more".formatted(files - 1),
                                     HumanFormat.bytes(found.bytes()),
-                                    found.licence().isEmpty() ? "not said" : found.licence()));
+                                    found.licence().isEmpty() ? "unspecified" : found.licence()));
             RemoteModel model = RemoteModel.open(found, web);
             ownedByModel = true;
             note.accept(describe(model.model()));
@@ -255,11 +255,11 @@ final class ModelLocator {
     }
 
     private static String describe(GgufModel model) {
-        return "Architecture %s. All of it is read through here once, for its digests; nothing is kept."
+        return "Architecture %s. The model is streamed through this machine once to compute its digests; nothing is stored."
                 .formatted(architecture(model));
     }
 
     private static String architecture(GgufModel model) {
-        return model.metadata().text("general.architecture").orElse("not said");
+        return model.metadata().text("general.architecture").orElse("unspecified");
     }
 }

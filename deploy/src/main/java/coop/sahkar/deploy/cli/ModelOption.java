@@ -10,7 +10,7 @@ final class ModelOption {
             defaultValue = "",
             description = {
                 "The model's name or id. May be left out when the pool has only one.",
-                "Or one of a hub, hf.co/USER/REPO:Q4_K_M: it is published first unless the pool has it."
+                "A hub model such as hf.co/USER/REPO:Q4_K_M is published first if the pool does not have it."
             })
     private String name = "";
 

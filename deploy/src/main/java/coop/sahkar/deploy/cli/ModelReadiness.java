@@ -24,7 +24,7 @@ final class ModelReadiness {
     static void awaitServed(
             List<CoordinatorAddress> coordinators, Transport transport, String modelId)
             throws InterruptedException {
-        try (Progress bar = Progress.of("Blocks served by workers", 1)) {
+        try (Progress bar = Progress.of("Layers served by workers", 1)) {
             WaitReport report = new WaitReport();
             long start = System.nanoTime();
             while (true) {

@@ -22,14 +22,14 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "models",
         description = {
-            "List the models of the pool, and what keeps one from being ready; withdraw one; or have a small one guess for a large one.",
+            "List or withdraw models, or set a draft model.",
             "",
-            "A model is withdrawn with notice: until then lists and answers tell its users, from then on it takes no new requests, and answers under way have ten minutes. The policy's pool.withdrawal_notice_seconds says how long a notice is at least.",
+            "A model is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice.",
             "",
-            "A draft model is a small published model with the same tokens as a large one, mostly of the same family. It runs beside the large one's first blocks, where the worker has memory left, and guesses what the large one will say: then one trip through the workers brings several tokens. The large one checks every guess, so answers stay its own.",
+            "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own.",
             "",
             OperatorOptions.AUTH_HELP,
-            "To look, no key is needed.",
+            "Listing needs no key, and shows why a model is not ready.",
             ""
         },
         footer = {
@@ -40,9 +40,9 @@ import picocli.CommandLine.Parameters;
             "  sahkar models --coordinator pool.example:7311",
             "  sahkar models withdraw old-model              as soon as the policy allows",
             "  sahkar models withdraw old-model --in 30d",
-            "  sahkar models keep old-model                  it stays after all",
-            "  sahkar models draft large-model small-model   the small one guesses for the large one",
-            "  sahkar models draft large-model --none        nobody does any more"
+            "  sahkar models keep old-model                  cancel the withdrawal",
+            "  sahkar models draft large-model small-model   set the draft model",
+            "  sahkar models draft large-model --none        remove the draft model"
         })
 final class ModelsCommand extends Subcommand {
     enum Action {
@@ -75,10 +75,10 @@ final class ModelsCommand extends Subcommand {
             paramLabel = "SMALL",
             arity = "0..1",
             defaultValue = "",
-            description = "draft: the small model that guesses for it, by name or id.")
+            description = "draft: the draft model's name or id.")
     private String draftModel = "";
 
-    @Option(names = "--none", description = "draft: no model guesses for it any more.")
+    @Option(names = "--none", description = "draft: remove the draft model.")
     private boolean none;
 
     @Option(
@@ -86,7 +86,7 @@ final class ModelsCommand extends Subcommand {
             paramLabel = "TIME",
             converter = TimeSpan.Converter.class,
             description =
-                    "withdraw: how long from now, such as 12h or 30d. Default: the notice that the policy promises.")
+                    "withdraw: time until the withdrawal, such as 12h or 30d. Default: the policy's minimum notice.")
     private @Nullable TimeSpan delay;
 
     @Mixin private OutputOption output = new OutputOption();
@@ -108,7 +108,7 @@ final class ModelsCommand extends Subcommand {
     private void requireModel() {
         if (model.isEmpty()) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "Name the model; 'sahkar models' lists what there is.");
+                    ExitCode.USAGE, "Specify the model; 'sahkar models' lists them.");
         }
     }
 
@@ -117,7 +117,7 @@ final class ModelsCommand extends Subcommand {
         if (none != draftModel.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "Name the small model that guesses for %s, or say --none.".formatted(model));
+                    "Specify the draft model for %s, or use --none.".formatted(model));
         }
         SetDraftModelRequest request =
                 SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(draftModel).build();
@@ -128,8 +128,8 @@ final class ModelsCommand extends Subcommand {
                 () -> Json.object("id", reply.getModelId(), "draft_model", draftModelId),
                 () ->
                         none
-                                ? "No model guesses for %s any more.".formatted(reply.getModelId())
-                                : "%s guesses for %s, where a worker has room for both; 'sahkar status' shows where."
+                                ? "%s no longer has a draft model.".formatted(reply.getModelId())
+                                : "%s is the draft model for %s on workers with memory for both; 'sahkar status' shows which."
                                         .formatted(draftModelId, reply.getModelId()));
         return ExitCode.OK;
     }
@@ -148,7 +148,7 @@ final class ModelsCommand extends Subcommand {
                 () -> Json.object("id", notice.getModelId(), "withdrawn_at", withdrawnAt),
                 () ->
                         cancel
-                                ? notice.getModelId() + " stays."
+                                ? notice.getModelId() + " will not be withdrawn."
                                 : "%s takes no new requests from %s on."
                                         .formatted(notice.getModelId(), withdrawnAt));
         return ExitCode.OK;
@@ -170,7 +170,7 @@ final class ModelsCommand extends Subcommand {
     }
 
     private static String table(List<ModelInfo> models) {
-        Table table = new Table("MODEL", "KIND", "TYPE", "SIZE", "BLOCKS", "CONTEXT", "STATE");
+        Table table = new Table("MODEL", "KIND", "TYPE", "SIZE", "LAYERS", "CONTEXT", "STATE");
         StringBuilder explanations = new StringBuilder();
         for (ModelInfo model : models) {
             table.row(
@@ -194,7 +194,7 @@ final class ModelsCommand extends Subcommand {
 
     private static String state(ModelInfo model) {
         String readiness =
-                model.ready() ? "ready" : "lacks blocks " + HumanFormat.blocks(model.missing());
+                model.ready() ? "ready" : "missing layers " + HumanFormat.blocks(model.missing());
         return readiness
                 + model.draftModel()
                         .map(id -> ", draft model " + StatusReport.modelName(id))

@@ -58,7 +58,7 @@ record NodeMembership(NodeFolder folder, Optional<Credentials> credentials) {
     String describe() {
         return credentials
                 .map(node ->
-                        "TLS, as %s of %s; certificate until %s, renewed by itself"
+                        "TLS, as %s of %s; certificate valid until %s, renewed automatically"
                                 .formatted(
                                         node.name(),
                                         node.name().coop(),

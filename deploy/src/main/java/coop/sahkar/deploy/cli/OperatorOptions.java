@@ -22,7 +22,7 @@ import picocli.CommandLine.Mixin;
 final class OperatorOptions {
     /** The paragraph on authentication in the help of every command with these options. */
     static final String AUTH_HELP =
-            "On the coordinator's own machine nothing is needed: it leaves an operator's key in its data folder, for its own user to read. From elsewhere, and for other users, show an operator's key: SAHKAR_API_KEY.";
+            "On the coordinator's machine, its user needs no key: the coordinator stores an operator key in its data folder. Other users and other machines need an operator key in SAHKAR_API_KEY.";
 
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
     @Mixin private ApiKeyOption key = new ApiKeyOption();

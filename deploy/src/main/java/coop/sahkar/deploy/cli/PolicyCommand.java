@@ -22,13 +22,13 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "policy",
         description = {
-            "Show or change the policy of the pool: who is served, the limits of each tier, the pool's own numbers, and what tokens cost in the ledger. Every coordinator follows it at once.",
+            "Show or change the pool's policy: access, limits and prices.",
             "",
             OperatorOptions.AUTH_HELP,
-            "To look, no key is needed.",
+            "Showing the policy needs no key. Changes take effect on every coordinator immediately.",
             "",
-            "A limit of 0 is none. A tier begins with its first setting and ends with tiers.NAME=none.",
-            "A price in the ledger holds for what is posted from then on: what was posted stays as it is.",
+            "A limit of 0 means unlimited. A tier is created by its first setting and deleted with tiers.NAME=none.",
+            "A new ledger price applies only to later postings.",
             ""
         },
         footer = {
@@ -64,14 +64,14 @@ final class PolicyCommand extends Subcommand {
     @Parameters(
             index = "1..*",
             paramLabel = "NAME=VALUE",
-            description = "set: what to change, in this order, all or nothing.")
+            description = "set: the changes, applied atomically in this order.")
     private List<String> settings = List.of();
 
     @Option(
             names = "--if",
             paramLabel = "NAME=VALUE",
             description =
-                    "set: change nothing unless this setting stands so, as show prints it. May be repeated.")
+                    "set: change nothing unless this setting has this value, as printed by 'show'. May be repeated.")
     private List<String> expected = List.of();
 
     @Option(
@@ -110,7 +110,8 @@ final class PolicyCommand extends Subcommand {
         lines.addAll(settings);
         if (lines.isEmpty()) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "Say what to change, such as anonymous=off; or --file FILE.");
+                    ExitCode.USAGE,
+                    "Specify what to change, such as anonymous=off, or use --file FILE.");
         }
         SetPolicyRequest.Builder request = SetPolicyRequest.newBuilder();
         lines.forEach(line -> request.addSettings(parseSetting(line)));

@@ -62,7 +62,7 @@ final class PoolCalls {
                                 .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                 .status(PoolStatusRequest.getDefaultInstance()),
                 (address, status) ->
-                        "The coordinator at %s tells no status: %s."
+                        "The coordinator at %s did not return its status: %s."
                                 .formatted(address, SpokenStatus.of(status)));
     }
 

@@ -10,7 +10,7 @@ final class PoolDataOptions extends PoolOptions {
             names = "--data",
             paramLabel = "DIR",
             description =
-                    "Data folder of this machine's coordinator or worker, which says where the pool is, and has a certificate and an operator's key. Default: ~/.local/share/sahkar.")
+                    "Data folder of this machine's coordinator or worker; it provides the pool's address, a certificate and an operator key. Default: ~/.local/share/sahkar.")
     private @Nullable Path folder;
 
     @Override

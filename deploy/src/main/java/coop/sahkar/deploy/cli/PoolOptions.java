@@ -30,7 +30,7 @@ class PoolOptions {
             split = ",",
             description = {
                 "A coordinator of the pool; several, separated by commas, are tried in turn.",
-                "Default: this machine's, else those that its worker knows, else "
+                "Default: this machine's coordinator, otherwise those that its worker knows, otherwise "
                         + DEFAULT_ADDRESS
                         + "."
             })
@@ -40,7 +40,7 @@ class PoolOptions {
             names = "--ca",
             paramLabel = "FILE",
             description = {
-                "Speak encrypted, and only with coordinators of the co-operative whose certificate (ca.pem) this file holds.",
+                "Use TLS, and trust only coordinators of the co-operative with this CA certificate (ca.pem).",
                 "Default: that of this machine's coordinator or worker; unencrypted if there is none."
             })
     private @Nullable Path caFile;
@@ -112,7 +112,7 @@ class PoolOptions {
                 .orElseThrow(() ->
                         new CommandFailure(
                                 ExitCode.USAGE,
-                                "Publishing takes a certificate of the co-operative: ask its operator for a token for a client, and join with 'sahkar identity join --join FILE --id NAME'."))
+                                "Publishing requires a certificate from the co-operative: ask its operator for a client join token, and run 'sahkar identity join --join FILE --id NAME'."))
                 .transport();
     }
 
@@ -121,7 +121,7 @@ class PoolOptions {
             if (!Files.isReadable(caFile)) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
-                        "--ca: %s is no file that can be read; name the ca.pem of the co-operative."
+                        "--ca: %s is not a readable file; specify the co-operative's ca.pem."
                                 .formatted(caFile));
             }
             return Optional.of(caFile);
@@ -133,7 +133,7 @@ class PoolOptions {
                         .map(NodeMembership::caCertificate)
                         .findFirst()
                         .filter(_ -> !isLocalPlaintext());
-        requireTlsForHttps(localCa.isPresent(), "name it with --ca FILE (its ca.pem)");
+        requireTlsForHttps(localCa.isPresent(), "specify it with --ca FILE (ca.pem)");
         return localCa;
     }
 
@@ -147,7 +147,7 @@ class PoolOptions {
         if (!encrypted && coordinators.stream().anyMatch(CoordinatorAddressParser::isHttps)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--coordinator: https:// takes the certificate of the co-operative; %s."
+                    "--coordinator: https:// requires the co-operative's CA certificate; %s."
                             .formatted(remedy));
         }
     }

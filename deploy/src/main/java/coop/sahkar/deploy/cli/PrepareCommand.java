@@ -12,11 +12,11 @@ import picocli.CommandLine.Option;
 @Command(
         name = "prepare",
         description = {
-            "Let every command start sooner from now on.",
+            "Build JVM startup caches so that commands start faster.",
             "",
-            "It runs a small demo once, and the short commands beside it, whose Java machines write down what they load and what they compile first; later ones go on from there. That takes about a minute and 250 MB of disk. Answers are the same, and so is the memory that a worker takes.",
+            "Runs a small demo and the short-lived commands once while their JVMs record which classes they load and which methods they compile first. This takes about a minute and 250 MB of disk. Model output and worker memory use do not change.",
             "",
-            "The records lie in the folder 'aot' of the distribution, or, where that cannot be written, in ~/.cache/sahkar. They are good for this JDK and this build: after a change of either, processes start as they did before, until 'sahkar prepare' has run again.",
+            "The caches are stored in the distribution's 'aot' folder, or in ~/.cache/sahkar if that is not writable. They are valid only for this JDK and this build: after either changes, processes start at normal speed until you run 'sahkar prepare' again.",
             ""
         },
         footer = {
@@ -24,14 +24,14 @@ import picocli.CommandLine.Option;
             "Example:",
             "  sahkar prepare",
             "",
-            "To undo it, delete the folder that it names."
+            "To undo it, delete the folder that it prints."
         })
 final class PrepareCommand extends Subcommand {
     @Option(
             names = "--tour",
             hidden = true,
             paramLabel = "HOST:PORT",
-            description = "Run the short commands once, for a JVM that records how they start.")
+            description = "Run the short-lived commands once, as an AOT training run.")
     private @Nullable String coordinator;
 
     @Override
@@ -50,10 +50,10 @@ final class PrepareCommand extends Subcommand {
                 note("Prepared already: %s".formatted(aotCache));
                 return ExitCode.OK;
             }
-            note("prepare: running a small demo and recording how it starts ...");
+            note("prepare: running a small demo and recording its startup ...");
             recorder.record();
             note(
-                    "Recorded in %.0f s how commands start: %s in %s"
+                    "Recorded startup caches in %.0f s: %s in %s"
                             .formatted(
                                     (System.nanoTime() - startNanos) / 1e9,
                                     HumanFormat.bytes(recorder.bytes()),

@@ -18,9 +18,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "providers",
         description = {
-            "List services beside the pool that answer for free, or check which of them your keys open.",
+            "List free fallback providers, or check your keys for them.",
             "",
-            "Facts were read on the date beside them; a '?' marks what was not read at the provider's own pages. Free offers change without notice.",
+            "Each fact is as of the date recorded with it; '?' marks facts that were not verified on the provider's own pages. Free offers change without notice.",
             ""
         },
         footer = {
@@ -40,7 +40,8 @@ final class ProvidersCommand extends Subcommand {
             paramLabel = "ACTION",
             arity = "0..1",
             defaultValue = "list",
-            description = "list, the default, or check: ask each whose key is in the environment.")
+            description =
+                    "list (the default), or check: test each provider whose key is set in the environment.")
     private Action action = Action.LIST;
 
     @Mixin private OutputOption output = new OutputOption();

@@ -23,9 +23,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "publish",
         description = {
-            "Bring a model into the pool: a GGUF file, or one of a model hub by its name.",
+            "Publish a GGUF file or a hub model to the pool.",
             "",
-            "It reads the model once, tells a coordinator what it consists of, and waits until workers hold every block. Workers fetch only the blocks they serve: of a file from here, of a hub's model from the hub, so that no machine need have room for all of it.",
+            "Reads the model once, sends its manifest to a coordinator, and waits until workers hold every layer. Workers download only the layers they serve, from this machine for a file or from the hub for a hub model, so no machine needs space for the whole model.",
             ""
         },
         footer = {
@@ -37,9 +37,9 @@ import picocli.CommandLine.Parameters;
             "  sahkar publish base.gguf --chat-template chatml",
             "  sahkar publish model.gguf --url https://models.example/model.gguf",
             "",
-            "HF_TOKEN names the token of an account at the hub, for models that ask for one; HF_ENDPOINT a mirror.",
-            "What comes next: 'sahkar models' shows it, 'sahkar chat' speaks with it.",
-            "Publishing the same file again brings its sources up to date; --chat-template, --url and --min-stages stay as they were unless given."
+            "HF_TOKEN sets the hub access token for gated models; HF_ENDPOINT selects a mirror.",
+            "Next steps: 'sahkar models' lists the model, and 'sahkar chat' chats with it.",
+            "Publishing the same file again updates its sources; --chat-template, --url and --min-stages keep their values unless given."
         })
 final class PublishCommand extends Subcommand {
     @Mixin private PoolOptions pool = new PoolOptions();
@@ -49,9 +49,9 @@ final class PublishCommand extends Subcommand {
     @Parameters(
             paramLabel = "MODEL",
             description = {
-                "A GGUF file, or a folder with one; of a model in several files (NAME-00001-of-00003.gguf) any, with the others beside it.",
+                "A GGUF file, or a folder with one. For a split model (NAME-00001-of-00003.gguf), any part, with the others in the same folder.",
                 "Or a model that Ollama has pulled on this machine, such as qwen3:8b.",
-                "Or hf.co/USER/REPO, with :Q4_K_M or /FILE.gguf behind it if there are several, or the address of its page."
+                "Or hf.co/USER/REPO, followed by :Q4_K_M or /FILE.gguf if it has several files, or the URL of its page."
             })
     private String modelReference = "";
 
@@ -60,15 +60,15 @@ final class PublishCommand extends Subcommand {
             paramLabel = "NAME",
             defaultValue = "",
             description =
-                    "What the model shall be called. Default: the file's name, or for a generic one the repository's or the model's own.")
+                    "The model's name in the pool. Default: the file name or, if that is generic, the repository's or the model's own name.")
     private String name = "";
 
     @Option(
             names = "--chat-template",
             paramLabel = "FILE|NAME",
             description = {
-                "How conversations are written for the model, instead of what it says itself: a file in Jinja2's language, a tokenizer_config.json,",
-                "another GGUF file, or one of chatml, gemma, llama3, phi3, zephyr. Default: as before, if it is published already."
+                "Override the model's chat template: a Jinja2 file, a tokenizer_config.json,",
+                "another GGUF file, or one of chatml, gemma, llama3, phi3, zephyr. Default: unchanged if already published."
             })
     private @Nullable String template;
 
@@ -77,7 +77,7 @@ final class PublishCommand extends Subcommand {
             paramLabel = "URL",
             split = ",",
             description = {
-                "Where the same file can be had over HTTP(S) by byte range. Workers fetch from there, so",
+                "HTTP(S) URL of the same file, with range request support. Workers download from there, so",
                 "this command exits at once, unless --stay is given."
             })
     private List<String> urls = List.of();
@@ -86,10 +86,10 @@ final class PublishCommand extends Subcommand {
             names = "--min-stages",
             paramLabel = "N",
             description =
-                    "Cut the model into at least N parts; 0: as few as fit. Default: as before, if it is published already, else 0.")
+                    "Split the model into at least N stages; 0: as few as fit. Default: unchanged if already published, otherwise 0.")
     private @Nullable Integer minStages;
 
-    @Option(names = "--stay", description = "Go on serving the file until Ctrl-C.")
+    @Option(names = "--stay", description = "Keep serving the file until Ctrl-C.")
     private boolean stay;
 
     @Mixin private ListenOptions listen = new ListenOptions();
@@ -128,7 +128,8 @@ final class PublishCommand extends Subcommand {
             chatWarning(published).ifPresent(this::note);
             if (serve || urls.isEmpty()) {
                 if (!serve) {
-                    note("Workers fetch it from the hub. Ctrl-C ends the waiting, not that.");
+                    note(
+                            "Workers are downloading it from the hub. Ctrl-C stops only this wait, not the download.");
                 }
                 fetched = !serve;
                 lifetime.add(this::warnIfInterrupted);
@@ -149,7 +150,7 @@ final class PublishCommand extends Subcommand {
     private void warnIfInterrupted() {
         if (!fetched && ResourceScope.isJvmShuttingDown()) {
             note(
-                    "Workers lack a part of %s still; publish it again to go on."
+                    "Workers are still missing part of %s; publish it again to resume."
                             .formatted(modelReference));
         }
     }
@@ -159,7 +160,7 @@ final class PublishCommand extends Subcommand {
         return published.chatProblem().isEmpty()
                 ? Optional.empty()
                 : Optional.of(
-                        "It completes texts, but nobody can chat with it. "
+                        "The model supports text completion, but not chat. "
                                 + published.chatProblem());
     }
 

@@ -76,7 +76,7 @@ public final class ResourceScope implements AutoCloseable {
         try {
             resource.close();
         } catch (Exception e) {
-            LOG.debug("could not be closed: {}", resource, e);
+            LOG.debug("failed to close {}", resource, e);
         }
     }
 }

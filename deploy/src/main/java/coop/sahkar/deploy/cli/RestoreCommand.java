@@ -15,9 +15,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "restore",
         description = {
-            "Make the data folder of a first coordinator from a backup.",
+            "Restore a backup into a new coordinator's data folder.",
             "",
-            "For when all coordinators are lost, or to try a copy of a pool. The old coordinators are not part of it: run this one with 'sahkar coordinator', and have others join. Workers that find it at the old address come back with what they hold.",
+            "Use this when all coordinators are lost, or to test a copy of a pool. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards.",
             ""
         },
         footer = {"", "Examples:", "  sahkar coordinator restore pool.backup --data /srv/new"})
@@ -28,10 +28,10 @@ final class RestoreCommand extends Subcommand {
             names = "--id",
             paramLabel = "NAME",
             defaultValue = "coordinator",
-            description = "Names the coordinator. Default: ${DEFAULT-VALUE}.")
+            description = "The coordinator's id. Default: ${DEFAULT-VALUE}.")
     private String id = "coordinator";
 
-    @Parameters(paramLabel = "FILE", description = "As 'sahkar coordinator backup' wrote it.")
+    @Parameters(paramLabel = "FILE", description = "A file written by 'sahkar coordinator backup'.")
     private Path file = Path.of("");
 
     @Override
@@ -48,7 +48,7 @@ final class RestoreCommand extends Subcommand {
                     e);
         }
         out().println(
-                        "Restored to %s; 'sahkar coordinator' with the same --data runs it"
+                        "Restored to %s; run 'sahkar coordinator' with the same --data to start it"
                                 .formatted(folder));
         out().flush();
         return ExitCode.OK;

@@ -11,7 +11,7 @@ final class RoundingBenchOptions {
     @Option(
             names = "--rounding",
             description =
-                    "Instead of speeds, measure how far rounding moves a model's choice: in one process, five answers are computed token by token, and once more all at once, as a stage does that takes a lost one's place.")
+                    "Measure how much rounding shifts the logits instead: in one process, five completions are computed token by token and again in one batch, as a replacement stage does.")
     private boolean enabled;
 
     boolean enabled() {
@@ -25,12 +25,12 @@ final class RoundingBenchOptions {
         return String.format(
                 Locale.ROOT,
                 """
-                %s, %d tokens; logits by which the likeliest token leads the next one
-                changed by, p50                %8.2f
-                changed by, p99                %8.2f
-                changed by, at most            %8.2f
-                another token became likeliest %8d times
-                its lead had been, at most     %8.2f
+                %s, %d tokens; logit margin of the top token over the second
+                margin shift, p50              %8.2f
+                margin shift, p99              %8.2f
+                margin shift, max              %8.2f
+                the top token changed          %8d times
+                largest margin that flipped    %8.2f
                 """,
                 model,
                 marginShifts.size(),

@@ -23,15 +23,15 @@ import picocli.CommandLine.Spec;
             "Free, cooperative inference of large language models.",
             "",
             "People who have a computer to spare run workers; each holds some layers of a model,"
-                    + " and an answer flows through all of them.",
+                    + " and each request flows through all of them.",
             ""
         },
         footer = {
             "",
-            "To see it work on this machine alone:",
+            "To try it on this machine alone:",
             "  sahkar demo \"What is a worker?\"",
             "",
-            "To run a pool, each in a terminal of its own:",
+            "To run a pool, start each in its own terminal:",
             "  sahkar coordinator",
             "  sahkar worker",
             "  sahkar publish MODEL.gguf",
@@ -40,7 +40,7 @@ import picocli.CommandLine.Spec;
             "Every option can also be set in the environment (SAHKAR_WORKER_MEMORY=8G, or",
             "SAHKAR_MEMORY=8G for every command that has it) or in a file of lines such as",
             "worker.memory=8G: ~/.config/sahkar/config.properties, or --config FILE. The",
-            "command line goes before the environment, the environment before the file."
+            "command line overrides the environment, which overrides the file."
         })
 public final class Sahkar implements Runnable {
     /** Commands that inspect the options of other commands. */
@@ -103,7 +103,7 @@ public final class Sahkar implements Runnable {
     @Override
     public void run() {
         throw new ParameterException(
-                spec.commandLine(), "Say what to do; 'sahkar --help' lists the commands.");
+                spec.commandLine(), "Missing command; 'sahkar --help' lists the commands.");
     }
 
     /** Returns only the invoked command where possible, because picocli's reflection is slow. */

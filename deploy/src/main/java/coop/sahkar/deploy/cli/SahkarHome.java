@@ -36,7 +36,7 @@ final class SahkarHome {
         if (System.getProperty("os.name").startsWith("Windows")) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "This command starts other processes, which it cannot on Windows; run it in WSL.");
+                    "This command starts other processes, which is not supported on Windows; run it in WSL.");
         }
         return folder().resolve("bin/sahkar");
     }

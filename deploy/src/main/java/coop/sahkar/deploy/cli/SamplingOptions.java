@@ -13,7 +13,7 @@ final class SamplingOptions {
             paramLabel = "T",
             defaultValue = "0",
             description =
-                    "0, the default, gives the likeliest answer every time; 1 varies as the model does.")
+                    "Sampling temperature. 0, the default, is greedy; 1 samples from the model's own distribution.")
     private double temperature;
 
     @Option(
@@ -33,20 +33,20 @@ final class SamplingOptions {
     @Option(
             names = "--seed",
             paramLabel = "N",
-            description = "The same question with the same seed gives the same answer.")
+            description = "Random seed; the same prompt and seed give the same completion.")
     private @Nullable Long seed;
 
     @Option(
             names = {"-n", "--max-tokens"},
             paramLabel = "N",
             defaultValue = "0",
-            description = "Most tokens of an answer. Default 0: as many as the pool grants.")
+            description = "Maximum tokens to generate. Default 0: as many as the pool allows.")
     private int maxTokens;
 
     @Option(
             names = "--stop",
             paramLabel = "TEXT",
-            description = "End the answer before this text; may be given several times.")
+            description = "Stop generating before this text; may be repeated.")
     private List<String> stop = List.of();
 
     @Option(

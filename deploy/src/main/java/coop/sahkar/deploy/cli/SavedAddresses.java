@@ -79,7 +79,7 @@ record SavedAddresses(Endpoint listen, List<String> advertised, boolean restored
         } catch (IOException | IllegalArgumentException | TypeConversionException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "%s should say where this node listened last, and cannot be read (%s); delete it and say --listen."
+                    "%s, which holds this node's previous listen address, cannot be read (%s); delete it and specify --listen."
                             .formatted(file, FileErrors.reason(e)),
                     e);
         }

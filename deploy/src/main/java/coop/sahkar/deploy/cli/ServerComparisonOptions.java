@@ -48,14 +48,14 @@ final class ServerComparisonOptions {
             names = "--llama-server",
             paramLabel = "FILE",
             description =
-                    "Compare with this llama-server instead of one process: all over HTTP and in turns, one answer, a long prompt, and up to --sessions answers at once; with --shared its chats.")
+                    "Compare with this llama-server instead of a single process, alternating and all over HTTP: one completion, a long prompt, and up to --sessions concurrent completions; with --shared, that benchmark's chats.")
     private @Nullable Path llamaServer;
 
     @Option(
             names = "--rpc-server",
             paramLabel = "FILE",
             description =
-                    "With --llama-server: have another one answer, too, whose model lies on as many of llama.cpp's RPC servers as there are workers.")
+                    "With --llama-server: also measure a llama-server whose model is split over as many llama.cpp RPC servers as there are workers.")
     private @Nullable Path rpcServer;
 
     /**
@@ -75,7 +75,7 @@ final class ServerComparisonOptions {
     /** Rejects invalid option combinations before anything is started. */
     void validate() {
         if (rpcServer != null && llamaServer == null) {
-            throw new CommandFailure(ExitCode.USAGE, "--rpc-server goes with --llama-server.");
+            throw new CommandFailure(ExitCode.USAGE, "--rpc-server requires --llama-server.");
         }
     }
 
@@ -191,12 +191,12 @@ final class ServerComparisonOptions {
         Table table = new Table(headings.toArray(String[]::new));
         List<HttpServerBench.Result> figures = List.copyOf(results.values());
         addRow(table, "first token, ms", figures, HttpServerBench.Result::firstTokenMillis);
-        addRow(table, "one answer, tokens/s", figures, HttpServerBench.Result::decode);
+        addRow(table, "one completion, tokens/s", figures, HttpServerBench.Result::decode);
         addRow(table, "long prompt, tokens/s", figures, HttpServerBench.Result::prefill);
         for (int size : new TreeSet<>(figures.getFirst().crowds().keySet())) {
             addRow(
                     table,
-                    size + " answers at once, tokens/s in all",
+                    size + " concurrent completions, total tokens/s",
                     figures,
                     figure -> figure.crowds().get(size));
         }

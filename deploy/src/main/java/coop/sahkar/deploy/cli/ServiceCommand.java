@@ -23,9 +23,9 @@ import picocli.CommandLine.Spec;
 @Command(
         name = "service",
         description = {
-            "Have this machine run a worker or a coordinator by itself, from each start on.",
+            "Run a worker or a coordinator as a systemd service.",
             "",
-            "What stands behind 'worker' or 'coordinator' are its own options; it reads the settings file too, but nothing from the environment. Installed anew, the service starts with the new ones. It takes systemd; as root it belongs to the system, else to you.",
+            "Options after 'worker' or 'coordinator' are passed to that command. The service also reads the settings file, but not your environment. Installing again restarts it with the new options. As root this installs a system service, otherwise a user service.",
             ""
         },
         footer = {
@@ -33,8 +33,8 @@ import picocli.CommandLine.Spec;
             "Examples:",
             "  sahkar service install worker",
             "  sahkar service install worker --memory 8G --coordinator pool.example:7311",
-            "  sahkar service show worker                    whether it runs, and what it said last",
-            "  sahkar service remove worker                  hands over what runs, and starts no more"
+            "  sahkar service show worker                    status and recent log lines",
+            "  sahkar service remove worker                  drain, stop and uninstall it"
         })
 final class ServiceCommand extends Subcommand {
     private static final Set<String> COMMANDS = Set.of("worker", "coordinator");
@@ -52,7 +52,7 @@ final class ServiceCommand extends Subcommand {
 
     @Option(
             names = "--user",
-            description = "Even as root, make it a service of the user and not of the system.")
+            description = "Use a user service instead of a system service, even as root.")
     private boolean user;
 
     @Parameters(index = "0", paramLabel = "ACTION", description = "install, show or remove.")
@@ -61,7 +61,10 @@ final class ServiceCommand extends Subcommand {
     @Parameters(index = "1", paramLabel = "COMMAND", description = "worker or coordinator.")
     private String command = "";
 
-    @Parameters(index = "2..*", paramLabel = "OPTIONS", description = "install: its options.")
+    @Parameters(
+            index = "2..*",
+            paramLabel = "OPTIONS",
+            description = "install: options for COMMAND.")
     private List<String> options = List.of();
 
     @Override
@@ -74,7 +77,7 @@ final class ServiceCommand extends Subcommand {
         if (!Files.isDirectory(Path.of("/run/systemd/system"))) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "This machine has no systemd; have whatever starts its services run: sahkar "
+                    "This machine has no systemd; configure its service manager to run: sahkar "
                             + command);
         }
         user |= !"root".equals(System.getProperty("user.name"));
@@ -110,15 +113,13 @@ final class ServiceCommand extends Subcommand {
         systemctlOrFail("restart", unit.name());
         boolean lingers = !user || execute(List.of("loginctl", "enable-linger")) == 0;
         out().println(
-                        "The %s runs now, and %s."
+                        "The %s is running, and starts %s."
                                 .formatted(
                                         command,
                                         lingers
-                                                ? "from each start of this machine on"
+                                                ? "at every boot"
                                                 : "whenever you are logged in ('loginctl enable-linger' failed)"));
-        out().println(
-                        "What it says: journalctl %s-u %s -f"
-                                .formatted(user ? "--user " : "", unit.name()));
+        out().println("Logs: journalctl %s-u %s -f".formatted(user ? "--user " : "", unit.name()));
         out().flush();
         return ExitCode.OK;
     }
@@ -136,7 +137,7 @@ final class ServiceCommand extends Subcommand {
             if (parsed.hasMatchedOption("--join")) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
-                        "A token is good for one start: run 'sahkar %s --join FILE' once, end it, and install the service without --join."
+                        "A join token is only for the first start: run 'sahkar %s --join FILE' once, stop it, and install the service without --join."
                                 .formatted(command));
             }
             return parsed.commandSpec();
@@ -160,7 +161,7 @@ final class ServiceCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.FAILED, "No %s is installed as a service here.".formatted(command));
         }
-        note("Ending the %s; it hands over what runs ...".formatted(command));
+        note("Stopping the %s; it hands over running requests first ...".formatted(command));
         systemctlOrFail("disable", "--quiet", "--now", unit.name());
         try {
             Files.delete(file);
@@ -168,7 +169,7 @@ final class ServiceCommand extends Subcommand {
             throw new UncheckedIOException(e);
         }
         systemctlOrFail("daemon-reload");
-        out().println("The %s is no service any more. Its data stays.".formatted(command));
+        out().println("The %s service was removed. Its data is kept.".formatted(command));
         out().flush();
         return ExitCode.OK;
     }
@@ -183,7 +184,7 @@ final class ServiceCommand extends Subcommand {
         if (systemctl(arguments) != 0) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "systemctl failed at '%s'; it says why above."
+                    "'systemctl %s' failed; see its output above."
                             .formatted(String.join(" ", arguments)));
         }
     }

@@ -123,7 +123,7 @@ final class Settings implements IDefaultValueProvider {
                     String newValue = parseFileValue(value.toString());
                     if (!newValue.equals(oldValue)) {
                         warnings.add(
-                                "%s is set twice, to %s and to %s; the latter counts."
+                                "%s is set twice, to %s and to %s; the last value is used."
                                         .formatted(key, oldValue, newValue));
                     }
                 }
@@ -168,7 +168,8 @@ final class Settings implements IDefaultValueProvider {
                                         "write an option's long name, alone or after a command: 'memory=8G' or 'worker.memory=8G'.");
                 throw new CommandFailure(
                         ExitCode.USAGE,
-                        "The setting %s is no option; %s".formatted(setting.source(), hint));
+                        "The setting %s is not a known option; %s"
+                                .formatted(setting.source(), hint));
             }
         });
     }

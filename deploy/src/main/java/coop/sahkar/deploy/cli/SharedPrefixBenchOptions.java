@@ -24,7 +24,7 @@ final class SharedPrefixBenchOptions {
     @Option(
             names = "--shared",
             description =
-                    "Instead of one answer, measure ten chats whose instructions of --prompt tokens are the same: time to the first token, beside chats without instructions.")
+                    "Benchmark prefix sharing instead: time to first token of ten chats with the same system prompt of --prompt tokens, compared with chats without one.")
     private boolean enabled;
 
     boolean enabled() {
@@ -54,7 +54,7 @@ final class SharedPrefixBenchOptions {
                 names.add("llama-server");
                 servers.add(new MultiTurnBench(llama, ServerComparisonOptions.ANY_MODEL));
             }
-            steps.accept("measuring chats that begin alike");
+            steps.accept("measuring chats with a shared prefix");
             List<Result> figures = new SharedPrefixBench(servers).run(sharedTokens, CHATS);
             Map<String, Result> byName = new LinkedHashMap<>();
             names.forEach(name -> byName.put(name, figures.get(byName.size())));
@@ -70,10 +70,10 @@ final class SharedPrefixBenchOptions {
         results.forEach((name, figures) ->
                 text.append(
                         """
-                        %s, chats of %d tokens, %d of them not computed again
-                        first token without instructions  %8.0f ms
-                        first chat with them              %8.0f ms
-                        the nine after it                 %8.0f ms, %.2f times as long as without
+                        %s, chats of %d tokens, %d of them cached
+                        first token without system prompt %8.0f ms
+                        first chat with it                %8.0f ms
+                        the next nine                     %8.0f ms, %.2f times as long as without
                         """
                                 .formatted(
                                         name,

@@ -15,13 +15,13 @@ import picocli.CommandLine.Option;
 @Command(
         name = "simulate",
         description = {
-            "Break a pool that exists in virtual time only, and see whether it heals.",
+            "Run deterministic fault simulations of a pool in virtual time.",
             "",
-            "The placement, routing, liveness, reconciling, stage engines and repairs that run in production meet workers, disks and a network made up from a seed, and compute a model made of arithmetic: workers come and go, die, stop, slow down, or lie; networks fall apart, cut one way, deliver late or twice; disks are slow or full; coordinators restart. Chats go on in sessions that rest. After each event it is checked that what must hold does: above all that each answer gets every token of it, once. At the end the world heals, and progress is demanded.",
+            "Runs the production code for placement, routing, liveness, reconciliation, stage engines and repair against workers, disks and a network generated from a seed, with a toy arithmetic model. Workers join, leave, crash, pause, slow down or misreport; networks partition (also one way), delay or duplicate messages; disks are slow or full; coordinators restart. Chats continue from the prefix cache. Invariants are checked after every event, above all that each completion gets every token exactly once. Finally all faults are healed, and the pool must make progress.",
             "",
             "Not simulated: relays, admission queues, sockets, llama.cpp, clients.",
             "",
-            "The same seed gives the same run. A run that fails prints its seed and what led to it.",
+            "The same seed gives the same run. A failing run prints its seed and the events that led to the failure.",
             ""
         },
         footer = {
@@ -41,40 +41,41 @@ final class SimulateCommand extends Subcommand {
             names = "--seeds",
             paramLabel = "A..B",
             defaultValue = "1..20",
-            description = "One seed, or all from one to another. Default: 1..20.")
+            description = "One seed, or an inclusive range. Default: 1..20.")
     private String seeds = "1..20";
 
     @Option(
             names = "--workers",
             paramLabel = "N",
-            description = "Workers at a time. Default: 2 to 30, by the seed.")
+            description = "Number of concurrent workers. Default: 2 to 30, depending on the seed.")
     private @Nullable Integer workers;
 
     @Option(
             names = "--models",
             paramLabel = "N",
-            description = "Models published. Default: 1 to 5, by the seed.")
+            description = "Number of published models. Default: 1 to 5, depending on the seed.")
     private @Nullable Integer models;
 
     @Option(
             names = "--hours",
             paramLabel = "H",
-            description = "Simulated hours of trouble. Default: some minutes, by the seed.")
+            description =
+                    "Simulated hours with faults. Default: a few minutes, depending on the seed.")
     private @Nullable Double hours;
 
     @Option(
             names = "--sessions",
             description =
-                    "Smaller worlds in which workers and links of running answers are hit again and again.")
+                    "Smaller scenarios that repeatedly hit the workers and links of running generations.")
     private boolean sessions;
 
     @Option(
             names = "--kept",
             description =
-                    "Worlds whose publishers end, so that models live on the disks of workers alone, and are cut anew.")
+                    "Scenarios whose publishers exit, so that models exist only on workers' disks and must be resharded from there.")
     private boolean kept;
 
-    @Option(names = "--trace", description = "Print every line of what happens.")
+    @Option(names = "--trace", description = "Print the full event trace.")
     private boolean trace;
 
     @Override
@@ -88,14 +89,14 @@ final class SimulateCommand extends Subcommand {
         long last = range.group(2) == null ? first : Long.parseLong(range.group(2));
         if (last < first) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "--seeds goes from the smaller to the larger.");
+                    ExitCode.USAGE, "--seeds must go from the smaller to the larger number.");
         }
         int failed = 0;
         for (long seed = first; seed <= last; seed++) {
             failed += run(seed) ? 0 : 1;
         }
         long runs = last - first + 1;
-        note("%d of %d runs kept every promise".formatted(runs - failed, runs));
+        note("%d of %d runs passed".formatted(runs - failed, runs));
         return failed == 0 ? ExitCode.OK : ExitCode.FAILED;
     }
 
@@ -118,7 +119,7 @@ final class SimulateCommand extends Subcommand {
         if ((sessions && kept) || (sized && (sessions || kept))) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--sessions and --kept draw the size of their worlds from the seed; name one.");
+                    "--sessions and --kept exclude each other, and --workers, --models and --hours: their size depends on the seed.");
         }
         if (!sized) {
             return sessions

@@ -8,10 +8,7 @@ import picocli.CommandLine.Mixin;
 /** {@code sahkar status}. */
 @Command(
         name = "status",
-        description = {
-            "Show the pool: its workers, which blocks each serves, the gaps, how far workers are from each other, what waits, and what repairs are doing.",
-            ""
-        },
+        description = {"Show the pool's workers, layers, latencies, queue and repairs.", ""},
         footer = {
             "",
             "Examples:",

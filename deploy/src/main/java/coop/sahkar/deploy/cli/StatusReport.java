@@ -60,7 +60,7 @@ final class StatusReport {
         }
         String last =
                 audits.getLastOpen().isEmpty() ? "" : " (the last: " + audits.getLastOpen() + ")";
-        return "\naudits by this coordinator: %d passed, %d lost, %d came to nothing%s\n"
+        return "\naudits by this coordinator: %d passed, %d failed, %d inconclusive%s\n"
                 .formatted(audits.getAgreed(), audits.getOutvoted(), audits.getOpen(), last);
     }
 
@@ -70,7 +70,7 @@ final class StatusReport {
         }
         Table table =
                 new Table(
-                        "WORKER", "AT", "MEMORY", "THREADS", "SEEN", "REACHED", "MODEL", "BLOCKS",
+                        "WORKER", "AT", "MEMORY", "THREADS", "SEEN", "REACHED", "MODEL", "LAYERS",
                         "STATE");
         StringBuilder failures = new StringBuilder();
         for (WorkerStatus worker : status.getWorkersList()) {
@@ -150,7 +150,7 @@ final class StatusReport {
     private static String reachability(WorkerStatus worker) {
         return switch (worker.getReach()) {
             case REACH_STATE_DIRECT -> "directly";
-            case REACH_STATE_TESTING -> "being tried";
+            case REACH_STATE_TESTING -> "probing";
             case REACH_STATE_RELAYED -> "relay, " + HumanFormat.bytes(worker.getRelayedBytes());
             case REACH_STATE_UNREACHABLE -> "not";
             case REACH_STATE_UNSPECIFIED, UNRECOGNIZED -> "-";
@@ -167,7 +167,7 @@ final class StatusReport {
         if (status.getModelsCount() == 0) {
             return "No models yet; publish one with 'sahkar publish FILE.gguf'.\n";
         }
-        Table table = new Table("MODEL", "BLOCKS", "MISSING", "STATE");
+        Table table = new Table("MODEL", "LAYERS", "MISSING", "STATE");
         StringBuilder explanations = new StringBuilder();
         for (ModelCoverage model : status.getModelsList()) {
             List<Span> missing =
@@ -202,7 +202,7 @@ final class StatusReport {
         long reused = sum(status, ShardReport::getRowsReused);
         return entries + reused == 0
                 ? ""
-                : "\nfinished chats: stages keep %d with %d positions, %d were not computed again\n"
+                : "\nprefix cache: %d entries, %d tokens, %d tokens reused\n"
                         .formatted(entries, sum(status, ShardReport::getRestingCells), reused);
     }
 
@@ -231,7 +231,7 @@ final class StatusReport {
 
     private static String formatLatency(PeerLatency latency) {
         return latency.getMicros() == 0
-                ? "not reached"
+                ? "unreachable"
                 : String.format(Locale.ROOT, "%.2f ms", latency.getMicros() / 1_000.0);
     }
 
@@ -253,7 +253,7 @@ final class StatusReport {
         return """
 
         repairs: %d running, %d finished, %d failed
-        at the workers: %d routes renewed, %d sessions taken over, %d rows computed again
+        on workers: %d routes renewed, %d sessions taken over, %d positions recomputed
         """
                         .formatted(
                                 repairs.getRunning(),

@@ -21,7 +21,7 @@ final class StdinPrompt {
         if (bytes.length > MAX_BYTES) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "What is piped in is longer than %d bytes, the longest prompt."
+                    "The piped input exceeds the maximum prompt length of %d bytes."
                             .formatted(MAX_BYTES));
         }
         String text = new String(bytes, StandardCharsets.UTF_8);

@@ -31,7 +31,7 @@ abstract class Subcommand implements Callable<Integer> {
 
     @Option(
             names = {"-v", "--verbose"},
-            description = "Say more on stderr: -v what happens, -vv everything.")
+            description = "Log more on stderr: -v for progress, -vv for debug output.")
     void verbose(boolean[] flags) {
         Logging.setVerbosity(flags.length);
     }

@@ -18,7 +18,7 @@ record TimeSpan(long millis) {
             OptionalLong millis = SettingParser.parseMillis(text);
             if (millis.isEmpty()) {
                 throw new TypeConversionException(
-                        "'" + text + "' is not a span of time such as 30s, 10m, 12h or 7d");
+                        "'" + text + "' is not a duration such as 30s, 10m, 12h or 7d");
             }
             return new TimeSpan(millis.getAsLong());
         }

@@ -17,7 +17,7 @@ final class TurnsBenchOptions {
     @Option(
             names = "--turns",
             description =
-                    "Instead of one answer, measure the second turn of a chat whose first message has about --prompt tokens (the bundled model has room for 512 in all), in a pool whose workers keep finished chats, and in one whose workers do not: time to the first token, as the asker sees it.")
+                    "Benchmark the prefix cache instead: client-side time to first token for the second turn of a chat whose first message has about --prompt tokens (the bundled model's context is 512), with and without the cache.")
     private boolean enabled;
 
     /** Starts a pool's workers with the model under test. */
@@ -57,11 +57,11 @@ final class TurnsBenchOptions {
                 Locale.ROOT,
                 """
                 %s model, second turns of %d tokens
-                not computed again              %8d tokens
-                first token, first turn rests   %8.1f ms
-                first token, nothing rests      %8.1f ms
-                times sooner                    %8.1f
-                same text when computed anew    %5d of %d
+                cached                          %8d tokens
+                first token, with prefix cache  %8.1f ms
+                first token, without            %8.1f ms
+                speedup                         %8.1f
+                same text when recomputed       %5d of %d
                 """,
                 name,
                 last.promptTokens(),

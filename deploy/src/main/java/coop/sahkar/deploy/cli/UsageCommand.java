@@ -14,10 +14,10 @@ import picocli.CommandLine.Mixin;
 @Command(
         name = "usage",
         description = {
-            "Show what accounts use: requests and tokens of this minute and of today (UTC), as the coordinator that leads counts them for the limits.",
+            "Show each account's requests and tokens, this minute and today.",
             "",
             OperatorOptions.AUTH_HELP,
-            "Any other key shows what its own account uses.",
+            "Any other key shows only its own account. The numbers are those that the leader counts for rate limits; days are in UTC.",
             ""
         },
         footer = {
@@ -40,7 +40,7 @@ final class UsageCommand extends Subcommand {
         if (!reply.getLeads()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "None of these coordinators leads; name the others too, with --coordinator.");
+                    "None of these coordinators is the leader; list the others too with --coordinator.");
         }
         List<AccountUsage> accounts = reply.getAccountsList();
         output.print(

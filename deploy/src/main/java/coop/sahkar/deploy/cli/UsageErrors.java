@@ -25,31 +25,31 @@ final class UsageErrors {
     static String message(ParameterException error, List<String> args) {
         CommandLine command = error.getCommandLine();
         String name = command.getCommandSpec().qualifiedName(" ");
-        String helpHint = "'%s --help' lists what it takes.".formatted(name);
+        String helpHint = "'%s --help' shows its usage.".formatted(name);
         if (error instanceof UnmatchedArgumentException unmatched) {
             return unmatchedMessage(unmatched.getUnmatched().getFirst(), command, name, helpHint);
         }
         if (error instanceof MissingParameterException missing) {
             Optional<String> actions = actions(missing.getMissing().getFirst());
             if (actions.isPresent()) {
-                return "Say what '%s' is to do: %s.".formatted(name, actions.get());
+                return "'%s' needs an action: %s.".formatted(name, actions.get());
             }
         }
         Optional<ArgSpec> argument = Optional.ofNullable(error.getArgSpec());
         Optional<String> actions = argument.flatMap(UsageErrors::actions);
         if (actions.isPresent()) {
-            return "'%s' cannot '%s'; it takes %s."
+            return "'%s' has no action '%s'; use %s."
                     .formatted(name, error.getValue(), actions.get());
         }
         String text =
                 String.valueOf(error.getMessage())
-                        .replaceFirst("is not an? (int|long)$", "is no whole number")
-                        .replaceFirst("is not a (double|float)$", "is no number")
+                        .replaceFirst("is not an? (int|long)$", "is not a whole number")
+                        .replaceFirst("is not a (double|float)$", "is not a number")
                         .replaceFirst(
                                 "^Value for option option ('.*?') \\((.*?)\\) should .* but was (.*)$",
                                 "Invalid value for option $1: '$3' is not $2")
                         .replaceFirst(
-                                "expected one of \\[(.*)] .*? but was (.*)", "$2 is none of $1");
+                                "expected one of \\[(.*)] .*? but was (.*)", "$2 is not one of $1");
         String source =
                 argument.flatMap(candidate -> valueSource(candidate, command, args)).orElse("");
         return text.contains("--help")
@@ -88,8 +88,7 @@ final class UsageErrors {
         String suggestion = suggestion(option, options, "");
         boolean beforeCommand = suggestion.isEmpty() && command.getParent() == null;
         return beforeCommand
-                ? "%s stands before the command; write it behind: '%s COMMAND %s'."
-                        .formatted(option, name, option)
+                ? "%s must come after the command: '%s COMMAND %s'.".formatted(option, name, option)
                 : "'%s' has no option %s; %s%s".formatted(name, option, suggestion, helpHint);
     }
 

@@ -20,17 +20,17 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "vote",
         description = {
-            "Decide with the other members about the rules of the pool: propose a change of its policy, or vote on one.",
+            "Propose a policy change to the members, or vote on one.",
             "",
-            "Each member has one vote, with a key of the own account (SAHKAR_API_KEY); programs have none, nor has who joined after the proposal. What more than half of the votes want takes force at once when the rest cannot turn it any more, at the latest after three days, if a fifth of the members has voted; 'votes.' in 'sahkar policy' says so, and can be voted on like everything there.",
+            "Each member has one vote, cast with a key of their own account (SAHKAR_API_KEY). Service accounts and members who joined after the proposal cannot vote. A proposal with more than half of the votes takes effect as soon as the remaining votes cannot change the result, or after three days if a fifth of the members have voted. These rules are the 'votes.' settings in 'sahkar policy', and can be voted on like any other setting.",
             "",
-            "Operators change the policy by themselves until somebody sets votes.members_decide=on; from then on only votes do.",
+            "Operators can change the policy directly until votes.members_decide=on is set; after that, only votes can.",
             ""
         },
         footer = {
             "",
             "Examples:",
-            "  sahkar vote                                        what there is to decide, and what was decided",
+            "  sahkar vote                                        list open and decided proposals",
             "  sahkar vote propose --why 'more of us want to ask' tiers.member.requests_per_minute=60",
             "  sahkar vote show p-3f2a91                          one proposal, with its reason",
             "  sahkar vote yes p-3f2a91",
@@ -60,14 +60,14 @@ final class VoteCommand extends Subcommand {
             index = "1..*",
             paramLabel = "WHAT",
             description =
-                    "propose: settings as they are to become, NAME=VALUE, all or none; show, yes, no: the proposal's id.")
+                    "propose: the new settings as NAME=VALUE, applied atomically; show, yes, no: the proposal's id.")
     private List<String> arguments = List.of();
 
     @Option(
             names = "--why",
-            paramLabel = "WORDS",
+            paramLabel = "TEXT",
             defaultValue = "",
-            description = "propose: what speaks for it, in a sentence or two.")
+            description = "propose: the reason for the change, in a sentence or two.")
     private String reason = "";
 
     @Mixin private OutputOption output = new OutputOption();
@@ -88,7 +88,7 @@ final class VoteCommand extends Subcommand {
         if (arguments.isEmpty() || reason.isBlank()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "Say what to change and why: sahkar vote propose --why 'WORDS' NAME=VALUE; 'sahkar policy' lists what there is.");
+                    "Specify the change and its reason: sahkar vote propose --why 'TEXT' NAME=VALUE; 'sahkar policy' lists the settings.");
         }
         ProposeRequest request =
                 ProposeRequest.newBuilder()
@@ -175,7 +175,7 @@ final class VoteCommand extends Subcommand {
                 () -> proposals.stream().map(VoteCommand::fields).toList(),
                 () ->
                         proposals.isEmpty()
-                                ? "Nothing was proposed yet; 'sahkar vote propose --help' tells how that is done."
+                                ? "No proposals yet; see 'sahkar vote propose --help'."
                                 : table(proposals));
     }
 

@@ -22,9 +22,9 @@ import picocli.CommandLine.Option;
 @Command(
         name = "worker",
         description = {
-            "Lend this machine to a pool: hold some layers of a model and compute with them.",
+            "Run a worker: lend this machine to a pool to serve model layers.",
             "",
-            "The coordinator decides which layers; the worker fetches them, checks them, and serves until Ctrl-C. Then it hands what runs here over to other workers, serves on what only it has until another has it, and leaves; a second Ctrl-C leaves at once. What it fetched stays in its data folder for the next time.",
+            "The coordinator assigns the layers; the worker downloads, verifies and serves them until Ctrl-C. It then hands its sessions over to other workers, keeps serving layers that only it holds until another worker has them, and exits; a second Ctrl-C exits immediately. Downloaded layers stay in its data folder for the next start.",
             ""
         },
         footer = {
@@ -35,8 +35,8 @@ import picocli.CommandLine.Option;
             "  sahkar worker --listen 192.168.1.20:7400 --join token-file",
             "  sahkar worker --llama /opt/llama.cpp/build/bin --gpu 20",
             "",
-            "What comes next: 'sahkar status' shows it among the workers; 'sahkar publish FILE.gguf' gives",
-            "it something to do."
+            "Next steps: 'sahkar status' lists the worker; 'sahkar publish FILE.gguf' gives",
+            "it a model to serve."
         })
 final class WorkerCommand extends Subcommand {
     @Mixin private PoolOptions pool = new PoolOptions();
@@ -48,7 +48,8 @@ final class WorkerCommand extends Subcommand {
     @Option(
             names = "--id",
             paramLabel = "NAME",
-            description = "Names it in the pool. Default: made at its first start and kept.")
+            description =
+                    "The worker's id in the pool. Default: generated at the first start and saved.")
     private @Nullable String id;
 
     @Option(
@@ -56,7 +57,7 @@ final class WorkerCommand extends Subcommand {
             paramLabel = "ACCOUNT",
             defaultValue = "",
             description = {
-                "Account of the co-operative's ledger that gets the credits for what this worker computes; 'commons' gives them to everybody. Nobody checks that it is yours: whoever names your account gives you his work.",
+                "Ledger account that earns the credits for this worker; 'commons' gives them to everybody. Ownership is not verified: anyone can credit their work to your account.",
                 "Default: an account of its own, worker/ID."
             })
     private String owner = "";
@@ -66,7 +67,7 @@ final class WorkerCommand extends Subcommand {
             paramLabel = "SIZE",
             converter = MemorySize.Converter.class,
             description = {
-                "Memory of this machine to lend for weights and conversations, such as 8G. That of a graphics card is lent besides.",
+                "RAM to lend for weights and KV caches, such as 8G. GPU memory is lent in addition.",
                 "Default: what this machine can spare."
             })
     private @Nullable MemorySize memory;
@@ -75,7 +76,7 @@ final class WorkerCommand extends Subcommand {
             names = "--disk",
             paramLabel = "SIZE",
             converter = MemorySize.Converter.class,
-            description = "Disk space to lend for fetched layers. Default: 50 GB.")
+            description = "Disk space to lend for downloaded layers. Default: 50 GB.")
     private @Nullable MemorySize disk;
 
     @Option(
@@ -83,7 +84,7 @@ final class WorkerCommand extends Subcommand {
             paramLabel = "SIZE",
             converter = MemorySize.ZeroAllowedConverter.class,
             description = {
-                "Disk space for hidden states of running answers beyond what memory takes, so that a repair need not compute them again. Nobody else can read the files, and they go with the answer. 0 for none.",
+                "Disk space for hidden states of running generations that do not fit in memory, so that a repair need not recompute them. Other users cannot read the files, and they are deleted when the generation ends. 0 disables it.",
                 "Default: 1G."
             })
     private @Nullable Long logDisk;
@@ -91,7 +92,7 @@ final class WorkerCommand extends Subcommand {
     @Option(
             names = "--threads",
             paramLabel = "N",
-            description = "Threads to compute with. Default: one for each core.")
+            description = "Number of compute threads. Default: one per core.")
     private @Nullable Integer threads;
 
     @Mixin private ListenOptions listen = new ListenOptions();
@@ -101,8 +102,8 @@ final class WorkerCommand extends Subcommand {
             paramLabel = "HOST:PORT",
             converter = Endpoint.Converter.class,
             description = {
-                "Show how this worker fares to Prometheus, at http://HOST:PORT/metrics: its stages, its",
-                "links, its disk. Port 0 picks one. Default: off."
+                "Serve Prometheus metrics on stages, links and disk use at http://HOST:PORT/metrics.",
+                "Port 0 picks one. Default: off."
             })
     private @Nullable Endpoint metrics;
 
@@ -111,7 +112,7 @@ final class WorkerCommand extends Subcommand {
             paramLabel = "WHEN",
             defaultValue = "auto",
             description = {
-                "When others reach this worker through a coordinator, over connections it opened itself: always, never, or auto, when the coordinator cannot connect to it (behind NAT or a firewall).",
+                "When peers reach this worker through a coordinator relay, over connections that the worker opened: always, never, or auto (when the coordinator cannot connect to it, as behind NAT or a firewall).",
                 "Default: ${DEFAULT-VALUE}."
             })
     private RelayMode relaying = RelayMode.AUTO;
@@ -120,16 +121,16 @@ final class WorkerCommand extends Subcommand {
             names = "--llama",
             paramLabel = "DIR",
             description =
-                    "Compute with the llama.cpp release in this folder (v0.5 to v1; one for CUDA, for example) instead of the one that comes along.")
+                    "Use the llama.cpp release in this folder (v0.5 to v1; for example a CUDA build) instead of the bundled one.")
     private @Nullable Path llama;
 
     @Option(
             names = "--gpu",
-            paramLabel = "WHAT",
+            paramLabel = "LAYERS",
             defaultValue = "auto",
             converter = GpuUseConverter.class,
             description = {
-                "What a graphics card computes: off for nothing, auto for as many layers as fit on it, or a number of layers.",
+                "GPU offload: off, auto for as many layers as fit, or a number of layers.",
                 "Default: ${DEFAULT-VALUE}."
             })
     private GpuOffload gpu = GpuOffload.AUTO;
@@ -139,7 +140,7 @@ final class WorkerCommand extends Subcommand {
             paramLabel = "N",
             hidden = true,
             converter = GpuUseConverter.class,
-            description = "What --gpu was called before.")
+            description = "Former name of --gpu.")
     private @Nullable GpuOffload gpuLayers;
 
     @Option(
@@ -159,7 +160,7 @@ final class WorkerCommand extends Subcommand {
             converter = TimeSpan.Seconds.class,
             defaultValue = "60",
             description = {
-                "How long all this may take after Ctrl-C or 'sahkar drain'. What runs here still then is cut off, and looks for another worker by itself. 0 leaves at once.",
+                "Maximum time to drain after Ctrl-C or 'sahkar drain'. Sessions still running then are cut off and rerouted to other workers. 0 exits immediately.",
                 "Default: ${DEFAULT-VALUE}."
             })
     private int drainSeconds = 60;
@@ -174,7 +175,7 @@ final class WorkerCommand extends Subcommand {
     @Option(
             names = "--exit-with-parent",
             hidden = true,
-            description = "End when standard input does: the process that started this is gone.")
+            description = "Exit when stdin closes, which means that the parent process is gone.")
     private boolean exitWithParent;
 
     @Override

@@ -49,7 +49,7 @@ final class WorkerConsole implements WorkerListener {
                         CompletableFuture.delayedExecutor(
                                 RESTART_GRACE_SECONDS,
                                 TimeUnit.SECONDS,
-                                task -> Thread.ofVirtual().name("sahkar-look").start(task)),
+                                task -> Thread.ofVirtual().name("sahkar-probe").start(task)),
                         WorkerConsole::nowMillis,
                         output);
     }
@@ -89,11 +89,11 @@ final class WorkerConsole implements WorkerListener {
     /** Explains how to let peers connect without the relay. */
     private String directConnectionHint(String coordinator) {
         return Endpoint.isLoopbackLiteral(endpoint)
-                ? "with --listen %s:7400 they may come directly"
+                ? "--listen %s:7400 may allow direct connections"
                         .formatted(
                                 Endpoint.localAddressFacing(
                                         CoordinatorAddressParser.parse(coordinator)))
-                : "--advertise and a forwarded port help";
+                : "--advertise and a forwarded port allow direct connections";
     }
 
     @Override
@@ -120,7 +120,7 @@ final class WorkerConsole implements WorkerListener {
     private void showShard(ShardStatus shard) {
         ShardPhase previous = lastPhases.put(shard.key(), shard.phase());
         String name =
-                "%s blocks %s"
+                "%s layers %s"
                         .formatted(
                                 shard.key().modelId().replaceFirst("@.*", ""),
                                 HumanFormat.blocks(shard.key().span()));
@@ -136,8 +136,8 @@ final class WorkerConsole implements WorkerListener {
             switch (shard.phase()) {
                 case SERVING -> output.accept("Serving " + name);
                 case FAILED ->
-                        printThrottled("Failed with %s: %s".formatted(name, shard.failure()));
-                case DRAINED -> output.accept("Gave up " + name);
+                        printThrottled("Failed to serve %s: %s".formatted(name, shard.failure()));
+                case DRAINED -> output.accept("Released " + name);
                 case FETCHING, FETCHED, LOADING, LOADED, DRAINING -> {}
             }
         }

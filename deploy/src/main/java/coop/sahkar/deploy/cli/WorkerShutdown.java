@@ -62,7 +62,7 @@ final class WorkerShutdown {
         if (requested.compareAndSet(false, true)) {
             Thread.ofPlatform().name("sahkar-departure").start(this::drain);
         } else {
-            output.accept("Leaving at once");
+            output.accept("Leaving immediately");
             forceStop();
         }
     }
@@ -79,7 +79,7 @@ final class WorkerShutdown {
                 forceStop();
             } else if (sessions > 0) {
                 output.accept(
-                        "Leaving: handing over %s, for at most %d s. Ctrl-C again leaves at once"
+                        "Leaving: handing over %s, for at most %d s. Press Ctrl-C again to leave immediately"
                                 .formatted(formatSessions(sessions), timeoutSeconds));
             }
             long startNanos = System.nanoTime();
@@ -89,10 +89,13 @@ final class WorkerShutdown {
                             unreplicated ->
                                     explainWait(unreplicated, System.nanoTime() - startNanos));
             if (drained || forced) {
-                output.accept(drained && sessions > 0 ? "All handed over or ended. Bye" : "Bye");
+                output.accept(
+                        drained && sessions > 0
+                                ? "All sessions handed over or finished. Bye"
+                                : "Bye");
             } else {
                 output.accept(
-                        "The time is over. %s found no other worker; another is looked for now. Bye"
+                        "The drain timed out. %s could not be handed over and will be rerouted. Bye"
                                 .formatted(formatSessions(node.sessions())));
             }
         } catch (InterruptedException e) {
@@ -116,12 +119,12 @@ final class WorkerShutdown {
                         .map(WorkerShutdown::formatShard)
                         .collect(Collectors.joining(", "));
         output.accept(
-                "Waiting, for at most %d s, until others serve what only this worker does: %s. Ctrl-C again leaves at once"
+                "Waiting up to %d s for other workers to take over what only this worker serves: %s. Press Ctrl-C again to leave immediately"
                         .formatted(timeoutSeconds, shards));
     }
 
     private static String formatShard(ShardKey shard) {
-        return "%s blocks %s"
+        return "%s layers %s"
                 .formatted(
                         shard.modelId().replaceFirst("@.*", ""), HumanFormat.blocks(shard.span()));
     }

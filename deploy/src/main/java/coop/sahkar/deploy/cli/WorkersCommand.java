@@ -15,14 +15,14 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "workers",
         description = {
-            "List the workers of the pool and what audits found; or keep one out, let it in again, or forget it.",
+            "List workers and audits; exclude, readmit or forget a worker.",
             "",
-            "The coordinators put the same question to chains with and without one worker, about once in the policy's pool.audit_interval_millis. Who keeps giving another answer than two chains that agree is excluded: its blocks go to others, it earns nothing, and what it earned lately is withheld until it is readmitted. A worker can only be judged while two others could take its place.",
+            "About once per pool.audit_interval_millis (see 'sahkar policy'), the coordinators send the same prompt through routes with and without one worker. A worker that repeatedly disagrees with two routes that agree is excluded: its layers move to other workers, it earns nothing, and its recent earnings are withheld until it is readmitted. A worker can be audited only while two others could replace it.",
             "",
-            "A worker that has been away for a day is forgotten by itself, unless a model waits for what only it holds. 'forget' ends that waiting, too.",
+            "A worker that has been offline for a day is forgotten automatically, unless a model is waiting for layers that only this worker holds. 'forget' also ends that wait.",
             "",
             OperatorOptions.AUTH_HELP,
-            "To look, no key is needed.",
+            "Listing needs no key.",
             ""
         },
         footer = {
@@ -65,7 +65,8 @@ final class WorkersCommand extends Subcommand {
             names = "--why",
             paramLabel = "REASON",
             defaultValue = "an operator has decided so",
-            description = "exclude: what its donor is told. Default: ${DEFAULT-VALUE}.")
+            description =
+                    "exclude: the reason shown to the worker's donor. Default: ${DEFAULT-VALUE}.")
     private String reason = "";
 
     @Override
@@ -102,7 +103,7 @@ final class WorkersCommand extends Subcommand {
         var _ = operator.call(stub -> stub.forgetWorker(request));
         printResult(
                 "forgotten",
-                " is forgotten. If it does come back, it is taken in with what lies on its disk.");
+                " is forgotten. If it reconnects, it is admitted again with the shards on its disk.");
     }
 
     private String requireWorkerId() {
@@ -124,7 +125,7 @@ final class WorkersCommand extends Subcommand {
         printResult(
                 readmit ? "readmitted" : "excluded",
                 readmit
-                        ? " may take part again; it tries by itself within ten minutes, or at once when it is started anew."
-                        : " is excluded; what it served goes to others, and what it earned lately is withheld.");
+                        ? " is readmitted; it reconnects within ten minutes, or immediately when restarted."
+                        : " is excluded; its layers move to other workers, and its recent earnings are withheld.");
     }
 }

@@ -26,7 +26,7 @@ final class XdgFolders {
     /** Parses a path and expands {@code ~}, for values that did not pass through a shell. */
     static Path parsePath(String input) {
         if (input.isBlank()) {
-            throw new TypeConversionException("no file or folder is named; is a variable empty?");
+            throw new TypeConversionException("the path is empty; is a variable unset?");
         }
         return Path.of(expandHome(input));
     }

@@ -114,7 +114,7 @@ public final class AotCacheRecorder implements AutoCloseable {
             for (String name : CACHES.keySet()) {
                 Path written = scratch.path().resolve(name).resolve("new.aot");
                 if (!Files.exists(written)) {
-                    throw failure("Nothing was recorded of '%s'".formatted(name), "demo");
+                    throw failure("No startup cache was written for '%s'".formatted(name), "demo");
                 }
                 try (FileChannel file = FileChannel.open(written, StandardOpenOption.WRITE)) {
                     file.force(true); // Otherwise a power cut could leave a truncated cache.
@@ -123,7 +123,8 @@ public final class AotCacheRecorder implements AutoCloseable {
             }
             deleteOldCaches();
         } catch (IOException e) {
-            throw new DemoException("The records cannot be kept: " + e.getMessage() + ".", e);
+            throw new DemoException(
+                    "The startup caches cannot be saved: " + e.getMessage() + ".", e);
         }
     }
 
@@ -146,12 +147,13 @@ public final class AotCacheRecorder implements AutoCloseable {
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
-        throw failure("The %s came to no end".formatted(name), name);
+        throw failure("The %s did not finish".formatted(name), name);
     }
 
     private DemoException failure(String message, String process) {
         return new DemoException(
-                "%s. It said:\n%s".formatted(message, NodeProcess.outputTail(outputFile(process))));
+                "%s. Its output:\n%s"
+                        .formatted(message, NodeProcess.outputTail(outputFile(process))));
     }
 
     /** The total size of the caches. */

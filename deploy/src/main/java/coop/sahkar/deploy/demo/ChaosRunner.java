@@ -180,7 +180,7 @@ public final class ChaosRunner implements AutoCloseable {
             }
             if (nextPosition >= 0 && piece.position() != nextPosition) {
                 throw new DemoException(
-                        "Position %d came where %d was due."
+                        "Received position %d but expected %d."
                                 .formatted(piece.position(), nextPosition));
             }
             nextPosition = piece.position() + piece.tokens();

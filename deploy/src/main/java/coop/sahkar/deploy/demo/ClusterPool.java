@@ -112,7 +112,7 @@ public final class ClusterPool implements AutoCloseable {
         try {
             folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")));
         } catch (IOException e) {
-            throw new DemoException("No temporary folder can be made: " + e.getMessage() + ".", e);
+            throw new DemoException("Cannot create a temporary folder: " + e.getMessage() + ".", e);
         }
         ClusterPool pool = new ClusterPool(launcher, folder, network);
         try {
@@ -145,7 +145,8 @@ public final class ClusterPool implements AutoCloseable {
             return network.address(id) + ":" + GATEWAY_PORT;
         } catch (IOException e) {
             throw new DemoException(
-                    "There is no machine for %s: %s.".formatted(id, e.getMessage()), e);
+                    "Cannot create a network namespace for %s: %s.".formatted(id, e.getMessage()),
+                    e);
         }
     }
 
@@ -161,7 +162,7 @@ public final class ClusterPool implements AutoCloseable {
         } catch (StatusRuntimeException e) {
             throw new DemoException("%s cannot be removed: %s".formatted(id, e.getStatus()), e);
         }
-        await(id + " to end", () -> !removed.process.isAlive());
+        await(id + " to exit", () -> !removed.process.isAlive());
         synchronized (members) {
             members.remove(id);
         }
@@ -208,7 +209,7 @@ public final class ClusterPool implements AutoCloseable {
                 () -> {
                     if (!member.process.isAlive()) {
                         throw new DemoException(
-                                "%s ended too early. It said:\n%s"
+                                "%s exited unexpectedly. Its output:\n%s"
                                         .formatted(id, member.process.outputTail()));
                     }
                     member.channel.resetConnectBackoff();
@@ -240,7 +241,7 @@ public final class ClusterPool implements AutoCloseable {
                 worker.start();
                 workers.add(worker);
             }
-            await("the workers to report", () -> minConnectedWorkers() >= count);
+            await("the workers to register", () -> minConnectedWorkers() >= count);
             publication =
                     Publisher.publish(
                             model,
@@ -336,7 +337,9 @@ public final class ClusterPool implements AutoCloseable {
         String key =
                 HostKey.read(folder.path().resolve(id).resolve("coordinator"))
                         .orElseThrow(() ->
-                                new DemoException("%s has left no operator's key.".formatted(id)));
+                                new DemoException(
+                                        "%s has no operator key in its data folder."
+                                                .formatted(id)));
         Metadata headers = new Metadata();
         headers.put(AUTHORIZATION, "Bearer " + key);
         return AccountsGrpc.newBlockingStub(channel(id))
@@ -371,7 +374,7 @@ public final class ClusterPool implements AutoCloseable {
         synchronized (members) {
             Member member = members.get(id);
             if (member == null) {
-                throw new DemoException(id + " is no coordinator of this pool.");
+                throw new DemoException(id + " is not a coordinator of this pool.");
             }
             return member;
         }

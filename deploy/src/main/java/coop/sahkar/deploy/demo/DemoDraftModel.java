@@ -84,7 +84,7 @@ public final class DemoDraftModel implements AutoCloseable {
             }
             if (System.nanoTime() > deadline) {
                 throw new DemoException(
-                        "No draft model guesses after %d seconds. %s"
+                        "The draft model was not loaded within %d seconds. %s"
                                 .formatted(
                                         START_SECONDS,
                                         String.join(

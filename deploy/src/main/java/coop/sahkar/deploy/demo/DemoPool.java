@@ -136,7 +136,7 @@ public final class DemoPool implements AutoCloseable {
                 throw new DemoException(String.valueOf(e.getMessage()), e);
             }
         } catch (IOException e) {
-            throw new DemoException("No temporary folder can be made: " + e.getMessage() + ".", e);
+            throw new DemoException("Cannot create a temporary folder: " + e.getMessage() + ".", e);
         }
     }
 
@@ -172,7 +172,7 @@ public final class DemoPool implements AutoCloseable {
                         : first
                                 + PORT_ATTEMPTS
                                         * PORT_STEP; // Well-known ports are left to interactive
-                                                     // demos.
+        // demos.
         for (int port = first; port < last; port += PORT_STEP) {
             try {
                 return Gateway.start(coordinator, defaults.withAddress(host, port));
@@ -241,7 +241,8 @@ public final class DemoPool implements AutoCloseable {
                 start(prepareWorker(launcher, "worker-" + i, config, memory));
             }
             monitor.await(
-                    "the workers to report", () -> monitor.connectedWorkers() == config.workers());
+                    "the workers to register",
+                    () -> monitor.connectedWorkers() == config.workers());
             return monitor.workers().getFirst().getHello().getLibrary();
         } catch (IOException e) {
             throw new DemoException(String.valueOf(e.getMessage()), e);
@@ -262,7 +263,7 @@ public final class DemoPool implements AutoCloseable {
             publication = Publisher.publish(model, options, ProgressListener.NONE);
             modelId = publication.modelId();
             publication.warning().ifPresent(step);
-            step.accept("workers fetch and load their parts");
+            step.accept("workers are downloading and loading their shards");
             monitor.await("the model to be served", this::isHealthy, step);
         } catch (StoreException e) {
             throw new DemoException(String.valueOf(e.getMessage()), e);
@@ -361,8 +362,7 @@ public final class DemoPool implements AutoCloseable {
                 worker(id).start();
             }
         } catch (IOException e) {
-            throw new DemoException(
-                    "%s cannot be started again: %s.".formatted(id, e.getMessage()), e);
+            throw new DemoException("%s cannot be restarted: %s.".formatted(id, e.getMessage()), e);
         }
         monitor.await(id + " to serve again", this::isHealthy);
     }
@@ -395,9 +395,9 @@ public final class DemoPool implements AutoCloseable {
         try {
             requireNetwork().heal();
         } catch (IOException e) {
-            throw new DemoException("The network cannot be mended: " + e.getMessage() + ".", e);
+            throw new DemoException("The network cannot be restored: " + e.getMessage() + ".", e);
         }
-        monitor.await("the network to be whole", this::isHealthy);
+        monitor.await("the network to recover", this::isHealthy);
     }
 
     private NamespaceNetwork requireNetwork() {
@@ -411,7 +411,7 @@ public final class DemoPool implements AutoCloseable {
         try {
             worker(id).signal(name);
         } catch (IOException e) {
-            throw new DemoException("No signal can be sent: " + e.getMessage() + ".", e);
+            throw new DemoException("Cannot send the signal: " + e.getMessage() + ".", e);
         }
     }
 
@@ -420,8 +420,7 @@ public final class DemoPool implements AutoCloseable {
      * replicas.
      */
     public void awaitReplicas() throws InterruptedException {
-        monitor.await(
-                "a second holder for every part", () -> isHealthy() && monitor.isReplicated());
+        monitor.await("a replica of every shard", () -> isHealthy() && monitor.isReplicated());
     }
 
     /** Waits until every connected worker has sent a fresh report without sessions. */
@@ -433,7 +432,7 @@ public final class DemoPool implements AutoCloseable {
         return workers.stream()
                 .filter(worker -> worker.id().equals(id))
                 .findFirst()
-                .orElseThrow(() -> new DemoException(id + " is no worker of this demo."));
+                .orElseThrow(() -> new DemoException(id + " is not a worker of this demo."));
     }
 
     /**
@@ -518,7 +517,7 @@ public final class DemoPool implements AutoCloseable {
         for (NodeProcess worker : workers) {
             if (!worker.isAlive()) {
                 throw new DemoException(
-                        "%s ended too early. It said:\n%s"
+                        "%s exited unexpectedly. Its output:\n%s"
                                 .formatted(worker.id(), worker.outputTail()));
             }
         }

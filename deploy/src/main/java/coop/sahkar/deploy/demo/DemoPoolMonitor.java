@@ -113,7 +113,7 @@ final class DemoPoolMonitor {
                     ? "waiting for workers"
                     : explanation.replaceFirst("\\.$", "");
         }
-        return "%s of %s fetched, %d of %d parts loaded"
+        return "%s of %s fetched, %d of %d shards loaded"
                 .formatted(
                         HumanFormat.bytes(doneBytes),
                         HumanFormat.bytes(totalBytes),

@@ -27,7 +27,7 @@ final class RouteDiagram {
         }
         for (int i = 0; i < route.size(); i++) {
             Box box = route.get(i);
-            String blocks = "blocks " + HumanFormat.blocks(box.span());
+            String blocks = "layers " + HumanFormat.blocks(box.span());
             String pid = "pid " + box.pid();
             int inner = Math.max(box.id().length(), Math.max(blocks.length(), pid.length()));
             String edge = "+" + "-".repeat(inner + 2) + "+";

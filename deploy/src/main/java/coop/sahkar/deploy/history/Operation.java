@@ -36,7 +36,6 @@ public record Operation(
         return acknowledged()
                 ? "%s %s, %.1f to %.1f ms"
                         .formatted(client, description, called, (returnedNanos - startNanos) / 1e6)
-                : "%s %s, from %.1f ms on, with no answer until then"
-                        .formatted(client, description, called);
+                : "%s %s, from %.1f ms on, no response".formatted(client, description, called);
     }
 }

@@ -74,7 +74,7 @@ public final class CompletionVerifier {
                         .or(() -> rescore(replay, text, false))
                         .orElseThrow(() ->
                                 new VerificationException(
-                                        "The pool did not say the answer again."));
+                                        "The pool did not reproduce the completion."));
         return DivergenceJudge.judge(baseline, completion.text(), margins);
     }
 
@@ -121,7 +121,8 @@ public final class CompletionVerifier {
                 return read(events, expectedBytes, ended);
             });
         } catch (Exception e) {
-            throw new VerificationException("An answer cannot be judged: " + e.getMessage(), e);
+            throw new VerificationException(
+                    "A completion cannot be verified: " + e.getMessage(), e);
         }
     }
 

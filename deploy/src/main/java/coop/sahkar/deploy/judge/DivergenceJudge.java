@@ -35,7 +35,8 @@ public final class DivergenceJudge {
         int bytes = margins.stream().mapToInt(TokenMargin::bytes).sum();
         if (bytes < text.length || margins.isEmpty()) {
             throw new IllegalArgumentException(
-                    "tokens of %d bytes for an answer of %d".formatted(bytes, text.length));
+                    "tokens cover %d bytes, but the completion has %d"
+                            .formatted(bytes, text.length));
         }
         for (int i = 0; i < margins.size(); i++) {
             double margin = margins.get(i).margin();

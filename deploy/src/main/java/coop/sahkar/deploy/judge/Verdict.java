@@ -32,17 +32,17 @@ public sealed interface Verdict {
     /** A phrase that completes a sentence whose subject is the completion. */
     default String describe() {
         return switch (this) {
-            case Same() -> "said the same";
+            case Same() -> "is identical";
             case Diverged(int token, double gap) ->
                     String.format(
                             Locale.ROOT,
-                            "went on in other words at token %d, where two were even to %.2f",
+                            "diverged at token %d, a near tie with a logit gap of %.2f",
                             token,
                             gap);
             case Wrong(int token, double gap) ->
                     String.format(
                             Locale.ROOT,
-                            "is wrong at token %d, which was %.2f behind the likeliest",
+                            "is wrong at token %d, whose logit was %.2f below the highest",
                             token,
                             gap);
         };

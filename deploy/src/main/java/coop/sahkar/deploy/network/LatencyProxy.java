@@ -33,7 +33,7 @@ public final class LatencyProxy implements AutoCloseable {
         ServerSocket server =
                 new ServerSocket(target.getPort(), 50, InetAddress.getByName(bindHost));
         LatencyProxy proxy = new LatencyProxy(server, target);
-        Thread.ofVirtual().name("long-way").start(proxy::accept);
+        Thread.ofVirtual().name("latency-proxy").start(proxy::accept);
         return proxy;
     }
 
@@ -110,8 +110,8 @@ public final class LatencyProxy implements AutoCloseable {
         }
 
         void start() {
-            Thread.ofVirtual().name("long-way-in").start(this::read);
-            Thread.ofVirtual().name("long-way-out").start(this::write);
+            Thread.ofVirtual().name("latency-proxy-in").start(this::read);
+            Thread.ofVirtual().name("latency-proxy-out").start(this::write);
         }
 
         private void read() {

@@ -214,7 +214,7 @@ public final class NamespaceNetwork implements AutoCloseable {
         try {
             NetworkCommand.run(command);
         } catch (IOException e) {
-            System.err.println("a network is left behind: " + e.getMessage());
+            System.err.println("could not remove a test network: " + e.getMessage());
         }
     }
 }

@@ -48,12 +48,12 @@ final class ActualCoverage {
     void updateReplicaCount(ShardKey shard, boolean added) {
         Model model = models.get(shard.modelId());
         if (model == null) {
-            throw new InvariantViolation("a shard of no model is served: " + shard);
+            throw new InvariantViolation("a shard of an unknown model is served: " + shard);
         }
         Span span = shard.span();
         int replicas = model.serving.merge(span, added ? 1 : -1, Integer::sum);
         if (replicas < 0) {
-            throw new InvariantViolation("fewer than no holders of " + shard.description());
+            throw new InvariantViolation("negative replica count for " + shard.description());
         }
         if (replicas == 0) {
             model.serving.remove(span);

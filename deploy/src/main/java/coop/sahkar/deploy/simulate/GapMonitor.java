@@ -65,7 +65,7 @@ final class GapMonitor {
             if (idle >= MAX_IDLE_MILLIS) {
                 if (wasCoverable.getOrDefault(model, false) && isCoverable(model)) {
                     throw new InvariantViolation(
-                            "%s has a gap, there is memory for it, and nobody has done anything about it for %d s"
+                            "%s has a gap, there is memory for it, and no worker has fetched or loaded it for %d s"
                                     .formatted(modelName(model), idle / 1000));
                 }
                 resetTimer(model);
@@ -150,7 +150,7 @@ final class GapMonitor {
         long changes = world.log().committed().placement().generation() - stableGeneration;
         if (changes > MAX_LATE_PLACEMENTS) {
             throw new InvariantViolation(
-                    "the world has healed and the placement still changes: %d times of late"
+                    "the world has healed and the placement still changes: %d times recently"
                             .formatted(changes));
         }
     }

@@ -57,20 +57,23 @@ final class Invariants {
 
     /** Checks that a duplicate command changes nothing and gets the same result. */
     void checkIdempotent(PoolState state, Outcome first, Outcome second) {
-        require(second.state().equals(state), "a command that came twice changed the state twice");
+        require(second.state().equals(state), "a duplicate command changed the state again");
         require(
                 String.valueOf(first.refusal()).equals(String.valueOf(second.refusal())),
-                "a command that came twice was answered differently");
+                "a duplicate command got a different result");
     }
 
     /** Checks that another coordinator reached the same state from the same command. */
     void checkReplicaState(String coordinator, PoolState expected, PoolState actual) {
-        require(expected.equals(actual), "%s came to another state from the same log", coordinator);
+        require(
+                expected.equals(actual),
+                "%s reached a different state from the same log",
+                coordinator);
     }
 
     /** Checks the state that a coordinator restored from disk. */
     void checkSnapshotRoundTrip(PoolState written, PoolState read) {
-        require(written.equals(read), "a state that was written was read otherwise");
+        require(written.equals(read), "the restored snapshot differs from the written state");
     }
 
     /** Checks a newly adopted placement. */
@@ -81,19 +84,19 @@ final class Invariants {
 
     private static void checkFits(PoolState state, String worker, List<AssignedShard> shards) {
         WorkerRecord record = state.workers().get(worker);
-        require(record != null, "worker %s is placed and not known", worker);
+        require(record != null, "unknown worker %s is in the placement", worker);
         long bytes = 0;
         for (AssignedShard shard : shards) {
             ModelRecord model = state.models().get(shard.modelId());
             if (model == null) {
-                throw new InvariantViolation("a part of no model is placed: " + shard);
+                throw new InvariantViolation("a shard of an unknown model is placed: " + shard);
             }
             ModelFootprint footprint = model.footprint();
             bytes += footprint.memoryBytes(shard.span(), shard.kvCells());
         }
         require(
                 record != null && bytes <= record.memoryBytes(),
-                "worker %s is to hold %d bytes, more than it lends",
+                "worker %s is assigned %d bytes, more than it lends",
                 worker,
                 bytes);
     }
@@ -102,7 +105,7 @@ final class Invariants {
     void checkReconciled(VirtualWorker worker) {
         require(
                 worker.desired().generation() >= worker.newestGeneration(),
-                "%s acts on placement %d though it was told of %d",
+                "%s acts on placement %d although it has received %d",
                 worker.id,
                 worker.desired().generation(),
                 worker.newestGeneration());
@@ -152,7 +155,7 @@ final class Invariants {
             }
             require(
                     counted.equals(world.coverage().replicaCounts(model)),
-                    "the simulation counts wrongly who serves %s",
+                    "the simulation's replica counts for %s are wrong",
                     model);
         }
     }
@@ -188,7 +191,7 @@ final class Invariants {
         }
         require(
                 stage.model().usedCells() == held && reserved <= shape.kvCells(),
-                "on %s %d positions lie in the KV, its sessions hold %d and have reserved %d of %d",
+                "on %s the KV cache has %d positions, but its sessions hold %d and have reserved %d of %d",
                 workerId,
                 stage.model().usedCells(),
                 held,
@@ -211,7 +214,7 @@ final class Invariants {
         int cells = stage.model().cells(session.sequence());
         require(
                 exclusive && cells == session.held() && session.end() <= session.maxPositions(),
-                "on %s session %s says that it holds %d positions and %d wait; the KV has %d",
+                "on %s session %s reports %d positions held and %d queued; the KV cache has %d",
                 workerId,
                 session.session(),
                 session.held(),
@@ -232,7 +235,7 @@ final class Invariants {
                         && stage.engine().stats().kvReserved() == 0
                         && stage.engine().waitingRows() == 0
                         && stage.model().openSamplers() == 0,
-                "%s is left with sessions %s, though all answers have ended",
+                "%s still has sessions %s although all generations have ended",
                 stage.shard().displayName(),
                 stage.engine().sessions());
     }

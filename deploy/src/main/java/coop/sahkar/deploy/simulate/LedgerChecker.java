@@ -43,8 +43,7 @@ final class LedgerChecker {
         if (postedTotal.promptTokenBlocks() > countedTotal.promptTokenBlocks()
                 || postedTotal.completionTokenBlocks() > countedTotal.completionTokenBlocks()) {
             throw new InvariantViolation(
-                    "of %s %s was posted, and only %s counted"
-                            .formatted(name, postedTotal, countedTotal));
+                    "%s posted %s, but only counted %s".formatted(name, postedTotal, countedTotal));
         }
     }
 

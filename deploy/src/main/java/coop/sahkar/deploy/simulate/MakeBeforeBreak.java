@@ -192,7 +192,7 @@ final class MakeBeforeBreak {
 
     private InvariantViolation violation(String format, String id, Holders retained) {
         return new InvariantViolation(
-                "placement %d %s: of it only %s stay; from %s to %s"
+                "placement %d %s: only spans %s remain; from %s to %s"
                         .formatted(
                                 next.generation(),
                                 format.formatted(id.substring(0, id.indexOf('@'))),

@@ -50,7 +50,7 @@ record PlanTime(long number, long wallNanos, long cpuNanos, long gcMillis, long 
     String text() {
         return String.format(
                 Locale.ROOT,
-                "number %d, %.1f ms: %.1f ms of processor time; meanwhile %d ms of collecting, %d ms of compiling",
+                "number %d, %.1f ms: %.1f ms CPU time, %d ms GC, %d ms JIT compilation",
                 number,
                 wallNanos / 1e6,
                 cpuNanos / 1e6,

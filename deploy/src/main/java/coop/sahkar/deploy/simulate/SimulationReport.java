@@ -154,14 +154,14 @@ public record SimulationReport(
                 format(
                         "%.0f simulated seconds in %.1f s, %d events",
                         simulatedSeconds, seconds, events));
-        table.row("trouble", faults);
+        table.row("faults", faults);
         table.row("models usable", format("%.3f %% of their time", 100 * availability));
         table.row("gaps", gapMillis.size() + formatPercentiles(gapMillis, 1000, "s"));
         List<Long> wall = plans.stream().map(PlanTime::wallNanos).toList();
         List<Long> cpu = plans.stream().map(PlanTime::cpuNanos).toList();
         table.row("placements", generation);
         table.row("plans", plans.size() + formatPercentiles(wall, 1e6, "ms"));
-        table.row("of processor time", formatPercentiles(cpu, 1e6, "ms").replaceFirst("^, ", ""));
+        table.row("plan CPU time", formatPercentiles(cpu, 1e6, "ms").replaceFirst("^, ", ""));
         plans.stream()
                 .max(Comparator.comparingLong(PlanTime::wallNanos))
                 .ifPresent(slowest -> table.row("slowest plan", slowest.text()));
@@ -169,7 +169,7 @@ public record SimulationReport(
         table.row(
                 "generations",
                 format(
-                        "%d asked, %d finished (%d after a repair), refused %s, failed %s",
+                        "%d requested, %d finished (%d after a repair), rejected %s, failed %s",
                         requested, finished, repaired, rejected, failed));
         table.row(
                 "routes",
@@ -177,28 +177,28 @@ public record SimulationReport(
         table.row("pauses", pauseMillis.size() + formatPercentiles(pauseMillis, 1000, "s"));
         double time = Math.max(1, simulatedSeconds);
         table.row(
-                "tokens a second",
+                "tokens per second",
                 format(
-                        "%.1f served of %.1f asked for; bandwidth for %.0f",
+                        "%.1f served of %.1f requested; bandwidth for %.0f",
                         tokens / time, tokensRequested / time, tokenCapacity / time));
         table.row(
-                "leavers",
-                format("%d, %d of them cut off", drainMillis.size(), incompleteDrains)
-                        + formatPercentiles(drainMillis, 1000, "s to their end"));
+                "drains",
+                format("%d, %d of them incomplete", drainMillis.size(), incompleteDrains)
+                        + formatPercentiles(drainMillis, 1000, "s until exit"));
         table.row(
                 "newcomers",
                 firstAssignmentMillis.size()
-                        + formatPercentiles(firstAssignmentMillis, 1000, "s to their work"));
-        table.row("workers not let in", workersRejected);
+                        + formatPercentiles(firstAssignmentMillis, 1000, "s until first shard"));
+        table.row("workers rejected", workersRejected);
         table.row(
                 "next turns",
                 format(
-                        "%d; stages had kept %d positions for them and for chats that began alike",
+                        "%d; %d positions came from the prefix cache, including shared prefixes",
                         reuse.turns, reuse.rowsReused));
         table.row(
-                "KV moved",
+                "KV migrations",
                 format(
-                        "of %d sessions, %d positions; %d were computed after all",
+                        "%d sessions, %d positions; %d sessions were recomputed instead",
                         reuse.migrated, reuse.rowsMigrated, reuse.failedMigrations));
         table.row(
                 "log pages",
@@ -212,7 +212,7 @@ public record SimulationReport(
             return "";
         }
         return format(
-                ", p50 %.1f, p95 %.1f, p99 %.1f, most %.1f %s",
+                ", p50 %.1f, p95 %.1f, p99 %.1f, max %.1f %s",
                 percentile(samples, 0.5) / unit,
                 percentile(samples, 0.95) / unit,
                 percentile(samples, 0.99) / unit,

@@ -185,7 +185,7 @@ final class VirtualCoordinator {
         try {
             proposals.forEach(command -> propose(snapshot, command));
         } catch (LogUnavailableException e) {
-            world.trace().log(id, "cannot have its plan adopted: " + e.getMessage());
+            world.trace().log(id, "cannot commit its plan: " + e.getMessage());
         }
         world.scheduler().after(world.scenario().planIntervalMillis(), () -> tick(atBoot));
     }
@@ -193,7 +193,7 @@ final class VirtualCoordinator {
     private void propose(PlacementSnapshot snapshot, Command command) {
         Optional<Refusal> refusal = log.propose(command);
         if (refusal.isPresent()) {
-            world.trace().log(id, "is refused: " + refusal.get().message());
+            world.trace().log(id, "has a proposal rejected: " + refusal.get().message());
         } else if (command instanceof AdoptPlacement adopt) {
             world.trace().log(id, "adopts placement " + adopt.placement().generation());
             world.invariants().checkPlacement(snapshot, adopt.placement());

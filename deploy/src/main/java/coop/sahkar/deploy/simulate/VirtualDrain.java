@@ -44,7 +44,7 @@ final class VirtualDrain {
         }
         long elapsedMillis = world.nowMillis() - startMillis;
         if (elapsedMillis >= DRAIN_TIMEOUT_MILLIS) {
-            world.trace().log(worker.id, "waits for its sessions no longer");
+            world.trace().log(worker.id, "reaches its drain timeout");
             finish();
             return;
         }

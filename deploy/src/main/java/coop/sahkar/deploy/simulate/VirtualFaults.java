@@ -96,7 +96,7 @@ final class VirtualFaults {
             return;
         }
         if (worker != null) {
-            recordFault(worker.id, "dies for good");
+            recordFault(worker.id, "dies permanently");
             world.resetGapTimers(worker);
             worker.crash(random.happens(0.5));
             world.remove(worker);
@@ -109,7 +109,7 @@ final class VirtualFaults {
         if (worker.isLeaving()) {
             return;
         }
-        recordFault(worker.id, "leaves for good");
+        recordFault(worker.id, "leaves permanently");
         worker.leave();
         world.scheduler().after(random.between(1, 5000), () -> world.join(0));
     }
@@ -177,7 +177,7 @@ final class VirtualFaults {
         }
         VirtualWorker from = random.happens(0.7) ? first : second;
         VirtualWorker to = from == first ? second : first;
-        recordFault(from.id, "is not heard by " + to.id);
+        recordFault(from.id, "cannot reach " + to.id);
         world.ring().cutOneWay(from, to);
         revertAfter(random.logUniform(200, 60_000), () -> world.ring().healOneWay(from, to));
     }
@@ -195,20 +195,20 @@ final class VirtualFaults {
                 random.logUniform(200, 60_000),
                 () -> {
                     if (world.has(worker)) {
-                        world.trace().log(worker.id, "is started again");
+                        world.trace().log(worker.id, "restarts after a crash");
                         worker.start();
                     }
                 });
     }
 
     private void stall(VirtualWorker worker) {
-        recordFault(worker.id, "is stopped");
+        recordFault(worker.id, "is paused");
         worker.pause();
         revertAfter(
                 random.logUniform(100, 60_000),
                 () -> {
                     if (world.has(worker) && worker.isPaused()) {
-                        world.trace().log(worker.id, "is woken");
+                        world.trace().log(worker.id, "is resumed");
                         worker.resume();
                     }
                 });
@@ -217,7 +217,8 @@ final class VirtualFaults {
     private void cutControlPath(VirtualWorker worker) {
         boolean up = random.happens(0.5);
         ControlPath path = random.pick(worker.paths());
-        recordFault(worker.id, (up ? "is not heard by " : "does not hear ") + path.coordinator.id);
+        recordFault(
+                worker.id, (up ? "cannot reach " : "cannot receive from ") + path.coordinator.id);
         changeConnectivity(
                 worker,
                 () -> {
@@ -310,7 +311,7 @@ final class VirtualFaults {
         if (restarts) {
             restart(coordinator);
         } else {
-            recordFault(coordinator.id, "hears no other coordinator");
+            recordFault(coordinator.id, "is isolated from the other coordinators");
             coordinator.log().setIsolated(true);
             revertAfter(
                     random.logUniform(200, 30_000),

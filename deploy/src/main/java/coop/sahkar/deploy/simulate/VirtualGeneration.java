@@ -102,7 +102,7 @@ final class VirtualGeneration {
         wasRepaired |= resuming;
         plan.onRoute(ticket);
         meter.setRoute(ticket, true);
-        trace((resuming ? "has another head: " : "begins along ") + formatRoute(ticket));
+        trace((resuming ? "switches head: " : "starts on route ") + formatRoute(ticket));
         lastEventMillis = world.nowMillis();
         headMonitor.onNewHead(lastEventMillis);
         VirtualWorker worker = world.worker(ticket.head().workerId());
@@ -329,11 +329,11 @@ final class VirtualGeneration {
         long silentMillis = now - lastEventMillis;
         if (silentMillis > timeouts.suspicionMillis()
                 && gateway.routeService().isGone(call.workerId())) {
-            onHeadLost(call, "is not heard of any more");
+            onHeadLost(call, "lost its lease");
         } else if (headMonitor.tryStartProbe(lastEventMillis, now)) {
             call.probe(headMonitor.probeTimeoutMillis(), alive -> onProbeResult(call, alive));
         } else if (silentMillis > timeoutMillis) {
-            onHeadLost(call, "sent nothing for too long");
+            onHeadLost(call, "timed out");
         }
     }
 
@@ -345,12 +345,12 @@ final class VirtualGeneration {
             headMonitor.onProbeSucceeded(world.nowMillis());
         } else {
             headMonitor.onProbeFailed();
-            onHeadLost(call, "did not answer");
+            onHeadLost(call, "did not answer a probe");
         }
     }
 
     private void onHeadLost(VirtualHeadCall call, String reason) {
-        trace("has lost its head: " + call.workerId() + " " + reason);
+        trace("lost its head: " + call.workerId() + " " + reason);
         head = null;
         cancelPreviousHead();
         call.cancel();
@@ -362,7 +362,7 @@ final class VirtualGeneration {
     /** Ends the generation because its gateway died; the head sees a cancelled call. */
     void onGatewayDied() {
         world.stats().recordFailure(Problem.Kind.NOT_LEADER);
-        trace("has lost its gateway");
+        trace("lost its gateway");
         end();
     }
 
@@ -375,7 +375,7 @@ final class VirtualGeneration {
     }
 
     private void giveUp(Problem problem) {
-        trace("is given up: " + problem.message());
+        trace("gives up: " + problem.message());
         if (request.mustSucceed()) {
             world.reportViolation(
                     "the world has healed, and session %s fails: %s"
@@ -408,7 +408,7 @@ final class VirtualGeneration {
                                 || (tokens == 0 && meteredPromptTokens == 0));
         if (!correct) {
             world.reportViolation(
-                    "session %s has %d tokens, and %d are counted, %d of the prompt"
+                    "session %s has %d tokens, but %d output and %d prompt tokens were metered"
                             .formatted(id, tokens, meteredOutputTokens, meteredPromptTokens));
         }
     }

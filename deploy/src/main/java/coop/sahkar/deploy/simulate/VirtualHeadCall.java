@@ -72,7 +72,8 @@ final class VirtualHeadCall implements GenerationSink {
         if (closed) {
             worker.directory().forget(opened.session(), opened.epoch());
         } else if (stage == null || !stage.start(start)) {
-            onFailed(Problem.of(Problem.Kind.OVERLOADED, "Its mailbox is full."), worker.id);
+            onFailed(
+                    Problem.of(Problem.Kind.OVERLOADED, "The stage's mailbox is full."), worker.id);
         }
     }
 
@@ -187,13 +188,13 @@ final class VirtualHeadCall implements GenerationSink {
     @Override
     public void onRerouted(SealedTicket route, long repairMicros) {
         epoch = route.ticket().epoch();
-        generation.trace("goes on along " + VirtualGeneration.formatRoute(route.ticket()));
+        generation.trace("continues on route " + VirtualGeneration.formatRoute(route.ticket()));
         emit(GenerationEvents.rerouted(route, repairMicros));
     }
 
     @Override
     public void onHeadLeaving() {
-        generation.trace("is asked to leave " + worker.id);
+        generation.trace("is asked to migrate from " + worker.id);
         emit(GenerationEvents.leaving());
     }
 

@@ -75,7 +75,7 @@ final class VirtualLink {
             pendingCloses.add(message, nowNanos());
         }
         if (backingOff) {
-            ring.notifyPeerLost(from, to, "it was lost a moment ago");
+            ring.notifyPeerLost(from, to, "the link failed recently");
             scheduleCloseResend();
         } else {
             sendOrQueue(message);
@@ -116,7 +116,7 @@ final class VirtualLink {
         state = to.isUp() ? State.OPEN : State.DEAD;
         int attempt = connection;
         if (state == State.DEAD) {
-            breakLater(2L * latencyMillis + 1, "nobody answers there");
+            breakLater(2L * latencyMillis + 1, "the connection was refused");
         } else if (ring.isCut(from, to) || ring.isCut(to, from) || to.isPaused()) {
             ring.after(
                     CONNECT_TIMEOUT_MILLIS,
@@ -124,7 +124,7 @@ final class VirtualLink {
                         boolean stillUnreachable =
                                 ring.isCut(from, to) || ring.isCut(to, from) || to.isPaused();
                         if (stillUnreachable) {
-                            breakIfCurrent(attempt, "it does not answer");
+                            breakIfCurrent(attempt, "the connection attempt timed out");
                         }
                     });
         }
@@ -199,7 +199,7 @@ final class VirtualLink {
                                         || from.isPaused()
                                         || to.isPaused();
                         if (stillUnreachable) {
-                            breakIfCurrent(cutOn, "nothing was heard for 15 s");
+                            breakIfCurrent(cutOn, "nothing was received for 15 s");
                         }
                     });
         }

@@ -247,7 +247,7 @@ final class VirtualLog {
 
         private void requireLeader() {
             if (leader < 0 || !reachesMajority()) {
-                throw new LogUnavailableException(id + " reaches no leader");
+                throw new LogUnavailableException(id + " cannot reach a leader");
             }
         }
 

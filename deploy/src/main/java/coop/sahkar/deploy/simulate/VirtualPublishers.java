@@ -41,7 +41,7 @@ final class VirtualPublishers {
             world.scheduler().after(POLL_MILLIS, () -> exitWhenReplicated(model));
             return;
         }
-        world.trace().log(modelName(model), "has no publisher any more");
+        world.trace().log(modelName(model), "loses its publisher");
         exited.add(model);
         world.resetAllGapTimers();
         world.scheduler()
@@ -72,13 +72,13 @@ final class VirtualPublishers {
                                             record.sources(),
                                             stages,
                                             world.nowMillis()));
-            world.trace().log(modelName(model), "is to be cut into " + stages);
+            world.trace().log(modelName(model), "is resharded; minimum stages: " + stages);
             exited.remove(model);
             unreachable.remove(model);
             world.resetAllGapTimers();
             onPublished(model);
         } catch (LogUnavailableException e) {
-            world.trace().log(modelName(model), "cannot be cut anew now");
+            world.trace().log(modelName(model), "cannot be resharded now");
         }
     }
 

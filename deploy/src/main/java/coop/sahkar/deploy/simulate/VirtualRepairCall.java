@@ -35,7 +35,7 @@ final class VirtualRepairCall {
 
     void tryNextCoordinator() {
         if (!remaining.hasNext()) {
-            reportNoRoute(Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reached."));
+            reportNoRoute(Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reachable."));
             return;
         }
         ControlPath path = remaining.next();

@@ -44,7 +44,7 @@ final class VirtualRing {
             world.scheduler()
                     .after(
                             1 + random.below(100),
-                            () -> deliverPeerLost(from, toId, "it is not found"));
+                            () -> deliverPeerLost(from, toId, "the worker is unknown"));
         } else {
             link(from, to).send(new AddressedMessage(intercepted, firstBlock));
         }

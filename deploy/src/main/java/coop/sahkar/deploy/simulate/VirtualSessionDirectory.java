@@ -147,7 +147,7 @@ final class VirtualSessionDirectory {
     private Problem notServed() {
         return Problem.of(
                 Problem.Kind.MODEL_INCOMPLETE,
-                "Worker %s does not serve these blocks now; ask for a new route."
+                "Worker %s does not serve these layers now; ask for a new route."
                         .formatted(worker.id));
     }
 

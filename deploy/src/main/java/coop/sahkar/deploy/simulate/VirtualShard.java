@@ -58,7 +58,7 @@ final class VirtualShard {
                 reportedPhase(),
                 isStarting() ? 0 : weightBytes,
                 weightBytes,
-                phase == ShardPhase.FAILED ? "the fetch broke off" : "",
+                phase == ShardPhase.FAILED ? "the fetch was interrupted" : "",
                 kvCells,
                 stats == null ? 0 : stats.kvReserved(),
                 stats == null ? 0 : stats.sessions(),

@@ -61,7 +61,7 @@ final class VirtualUsagePoster {
             Optional<UsageBatch> batch = usage.nextBatch(lastSequence(), world.nowMillis());
             batch.ifPresent(this::propose);
         } catch (LogUnavailableException e) {
-            world.trace().log(coordinator, "cannot post what it counted: " + e.getMessage());
+            world.trace().log(coordinator, "cannot post its usage: " + e.getMessage());
         }
         world.scheduler().after(world.policy().ledger().usageIntervalMillis(), () -> tick(atBoot));
     }
@@ -90,7 +90,7 @@ final class VirtualUsagePoster {
                                     proposer.log().propose(new PostUsage(batch));
                                 }
                             } catch (LogUnavailableException e) {
-                                world.trace().log(coordinator, "is not heard any more");
+                                world.trace().log(coordinator, "loses a delayed usage batch");
                             }
                         });
     }
@@ -119,6 +119,6 @@ final class VirtualUsagePoster {
             }
             onResult(log.propose(new PostUsage(batch.get())));
         }
-        throw new InvariantViolation(coordinator + " has batches that do not end");
+        throw new InvariantViolation(coordinator + " never runs out of usage batches");
     }
 }

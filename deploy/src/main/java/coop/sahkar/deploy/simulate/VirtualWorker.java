@@ -396,7 +396,7 @@ final class VirtualWorker {
                                     shard,
                                     ShardPhase.FETCHING,
                                     () -> {
-                                        fail(shard.key, "the fetch broke off");
+                                        fail(shard.key, "the fetch was interrupted");
                                         onStateChanged();
                                     }));
             return;
@@ -472,7 +472,7 @@ final class VirtualWorker {
     private void drop(ShardKey key) {
         VirtualShard shard = shards.remove(key);
         if (shard != null && shard.isServing()) {
-            throw new InvariantViolation(id + " drops a shard that serves: " + key.description());
+            throw new InvariantViolation(id + " drops a serving shard: " + key.description());
         }
     }
 
@@ -487,7 +487,7 @@ final class VirtualWorker {
         VirtualShard shard = shards.get(key);
         if (shard == null) {
             throw new InvariantViolation(
-                    id + " is told to act on a shard it has not: " + key.description());
+                    id + " acts on a shard that it does not have: " + key.description());
         }
         boolean wasServing = shard.isServing();
         shard.phase = phase;

@@ -101,7 +101,7 @@ final class VirtualWorkload {
     private void start(VirtualCoordinator gateway, VirtualRequest request, SealedTicket ticket) {
         VirtualGeneration generation = new VirtualGeneration(world, gateway, request, ticket);
         if (running.put(generation.id(), generation) != null) {
-            throw new InvariantViolation("two answers are called " + generation.id());
+            throw new InvariantViolation("two generations have the session id " + generation.id());
         }
         generation.start(ticket);
         lastRouteByPrefix.put(ticket.ticket().account(), PreferredStage.fromRoute(ticket.ticket()));
@@ -111,7 +111,7 @@ final class VirtualWorkload {
         world.stats().recordRejection(problem.kind());
         if (request.mustSucceed()) {
             throw new InvariantViolation(
-                    "the world has healed, and a question is refused: " + problem.message());
+                    "the world has healed, but a request is rejected: " + problem.message());
         }
     }
 

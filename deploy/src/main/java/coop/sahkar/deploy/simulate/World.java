@@ -149,7 +149,7 @@ final class World {
         while (!workload.running().isEmpty() || gapMonitor.isAnyGapClosing()) {
             if (scheduler.nowMillis() >= deadlineMillis) {
                 throw new InvariantViolation(
-                        "the world has healed, gaps are in %s, and %d answers neither end nor fail: %s"
+                        "the world has healed, gaps are in %s, and %d generations neither finish nor fail: %s"
                                 .formatted(
                                         coverage.uncoveredModels(),
                                         workload.running().size(),
@@ -349,7 +349,8 @@ final class World {
     ModelRecord model(String modelId) {
         ModelRecord model = log.committed().models().get(modelId);
         if (model == null) {
-            throw new InvariantViolation("a worker is to hold a part of no model: " + modelId);
+            throw new InvariantViolation(
+                    "a worker is assigned a shard of an unknown model: " + modelId);
         }
         return model;
     }

@@ -17,8 +17,8 @@ class FaultReportTest {
 
         assertThat(report.passed()).isTrue();
         assertThat(report.table())
-                .contains("in other words, from a token on where two were nearly even: 1")
-                .contains("even to 0.25 at the median and 0.25 at most");
+                .contains("diverged at a near tie: 1")
+                .contains("logit gap 0.25 at the median and 0.25 at most");
         assertThat(report.values())
                 .containsEntry("equal", 1L)
                 .containsEntry("in_other_words", 1)

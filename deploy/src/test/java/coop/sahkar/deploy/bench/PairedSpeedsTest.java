@@ -31,6 +31,6 @@ class PairedSpeedsTest {
     void whatHasNoPartnerIsRefused() {
         assertThatThrownBy(() -> new PairedSpeeds(List.of(1.0), List.of()))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("1 measurements beside 0");
+                .hasMessage("1 baseline measurements but 0 others");
     }
 }

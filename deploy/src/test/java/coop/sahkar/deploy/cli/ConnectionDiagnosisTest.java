@@ -20,17 +20,17 @@ class ConnectionDiagnosisTest {
 
     @ParameterizedTest
     @CsvSource({
-        "UNKNOWN_HOST, false, '', no machine is called",
+        "UNKNOWN_HOST, false, '', unknown host",
         "CONNECTION_REFUSED, false, '', nothing listens there",
         "NO_RESPONSE, true, '', firewall",
         "OTHER_SERVICE, true, '', something else listens",
         "TLS, false, '', speaks encrypted only",
         "TLS, true, '', running but not ready",
-        "TLS, true, no leader, 'answers, but cannot do this now: no leader.'",
-        "PLAINTEXT, true, '', speaks unencrypted",
+        "TLS, true, no leader, 'is running but cannot handle this request now: no leader.'",
+        "PLAINTEXT, true, '', does not use TLS",
         "PLAINTEXT, false, '', try again",
-        "PLAINTEXT, false, no leader, 'answers, but cannot do this now: no leader.'",
-        "PLAINTEXT_NO_QUORUM, false, '', reaches no majority",
+        "PLAINTEXT, false, no leader, 'is running but cannot handle this request now: no leader.'",
+        "PLAINTEXT_NO_QUORUM, false, '', cannot reach a majority",
         "PLAINTEXT_NO_QUORUM, false, no majority in 8 s, no majority in 8 s"
     })
     void eachCauseIsNamed(AddressProbe who, boolean encrypted, String itsWords, String named) {

@@ -39,8 +39,8 @@ class ConnectionReporterTest {
         "OTHER_SERVICE, false, check --coordinator",
         "TLS, false, --join TOKEN",
         "PLAINTEXT, true, another folder with --data",
-        "PLAINTEXT, false, has not let this worker in yet",
-        "PLAINTEXT_NO_QUORUM, false, start those that are down"
+        "PLAINTEXT, false, has not admitted this worker yet",
+        "PLAINTEXT_NO_QUORUM, false, start the coordinators that are down"
     })
     void eachCauseComesWithWhatHelps(AddressProbe who, boolean encrypted, String remedy) {
         found = who;

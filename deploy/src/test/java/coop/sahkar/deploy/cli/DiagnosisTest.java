@@ -50,7 +50,7 @@ class DiagnosisTest {
     @Test
     void disks() {
         freeBytes = GIB;
-        first(Urgency.SOON, "The disk of /data/worker fills: 1.0 GiB");
+        first(Urgency.SOON, "The disk of /data/worker is almost full: 1.0 GiB");
         freeBytes = 0;
         unanswered = "No coordinator answers at 10.0.0.1:7311: nothing listens there.";
         first(Urgency.NOW, "The disk of /data/worker is full");
@@ -64,15 +64,15 @@ class DiagnosisTest {
         pool.setUnixMillis(NOW.plus(Duration.ofHours(3)).toEpochMilli());
         first(Urgency.NOW, "This machine's clock is 3 hours behind");
         pool.setUnixMillis(0);
-        assertThat(findings()).as("an older release says no time").isEmpty();
+        assertThat(findings()).as("an older release reports no time").isEmpty();
     }
 
     @Test
     void certificates() {
         certificateEnds = NOW.plus(Duration.ofDays(3));
-        first(Urgency.SOON, "worker/here of forest ends on 2026-03-04 and is not renewed");
+        first(Urgency.SOON, "worker/here of forest expires on 2026-03-04 and has not been renewed");
         certificateEnds = NOW.minus(Duration.ofDays(3));
-        first(Urgency.NOW, "worker/here of forest has expired, on 2026-02-26");
+        first(Urgency.NOW, "worker/here of forest expired on 2026-02-26");
     }
 
     @Test
@@ -83,14 +83,14 @@ class DiagnosisTest {
         first(Urgency.NOW, "The pool refuses the certificate of worker/here of forest");
         assertThat(findings().getFirst().remedy()).contains("/data/worker/tls");
         certificateEnds = NOW.minus(Duration.ofDays(3));
-        first(Urgency.NOW, "worker/here of forest has expired");
+        first(Urgency.NOW, "worker/here of forest expired on");
         assertThat(findings()).noneMatch(found -> found.type() == FindingType.CERTIFICATE_REFUSED);
     }
 
     @Test
     void coordinators() {
         pool.setLeaderId("");
-        first(Urgency.NOW, "Coordinator alpha reaches no majority");
+        first(Urgency.NOW, "Coordinator alpha cannot reach a majority");
         unanswered = "The coordinator at 10.0.0.1:7311 speaks encrypted only.";
         first(Urgency.NOW, "The coordinator at 10.0.0.1:7311 speaks encrypted only");
         assertThat(findings().getFirst().remedy()).isEqualTo("sahkar doctor --ca FILE");
@@ -124,17 +124,17 @@ class DiagnosisTest {
     @Test
     void partsOfModels() {
         change("there", worker -> worker.clearShards());
-        first(Urgency.SOON, "One worker alone serves blocks 0-3 of tiny");
+        first(Urgency.SOON, "Only one worker serves layers 0-3 of tiny");
         change("here", worker -> worker.clearShards());
         pool.getModelsBuilder(0).setExplanation("no worker has room for it.");
-        first(Urgency.NOW, "Nobody serves blocks 0-3 of tiny (no worker has room for it)");
+        first(Urgency.NOW, "No worker serves layers 0-3 of tiny (no worker has room for it)");
         String twice =
                 "No worker serves blocks 0 to 3 of qwen2.5 (4 in all). It waits for workers.";
         pool.addModels(0, pool.getModels(0).toBuilder().setModelId("a").setExplanation("other."));
         pool.getModelsBuilder(1).setModelId("qwen2.5@1").setExplanation(twice);
         assertThat(findings())
                 .anySatisfy(f ->
-                        names(f, "Nobody serves blocks 0-3 of qwen2.5 (It waits for workers)"));
+                        names(f, "No worker serves layers 0-3 of qwen2.5 (It waits for workers)"));
     }
 
     /** Another worker is no help where the one there is fetches, or where the bytes are gone. */
@@ -168,18 +168,18 @@ class DiagnosisTest {
     @Test
     void workers() {
         change("there", worker -> worker.setAttachments(7));
-        first(Urgency.SOON, "Worker there comes and goes: it came 7 times");
+        first(Urgency.SOON, "Worker there keeps reconnecting: 7 times");
         change("there", worker -> worker.setAttachments(1));
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_UNREACHABLE));
-        first(Urgency.SOON, "Nobody from outside reaches this machine's worker at here:7400");
+        first(Urgency.SOON, "Other machines cannot reach this machine's worker at here:7400");
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_RELAYED));
-        first(Urgency.LATER, "each token makes a detour");
+        first(Urgency.LATER, "every token goes through a relay");
         change("here", worker -> worker.getHelloBuilder().setEndpoint("127.0.0.1:40112"));
-        first(Urgency.LATER, "listens at 127.0.0.1:40112, where others do not reach it");
+        first(Urgency.LATER, "listens at 127.0.0.1:40112, which other machines cannot reach");
         assertThat(findings().getFirst().remedy()).contains("--listen ADDRESS");
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_DIRECT));
         change("here", worker -> worker.getHelloBuilder().setMemoryBytes(900 * GIB));
-        first(Urgency.SOON, "promises 900.0 GiB of memory, and the machine has 8.0 GiB");
+        first(Urgency.SOON, "offers 900.0 GiB of memory, but the machine has 8.0 GiB");
     }
 
     @Test
@@ -191,7 +191,7 @@ class DiagnosisTest {
         first(Urgency.LATER, "1 worker runs sahkar 0.8, and this is 1.0");
         change("there", worker -> worker.getHelloBuilder().setSoftware("1.0"));
         backup = Optional.of(NOW.minus(Duration.ofDays(5)));
-        first(Urgency.LATER, "The newest backup is of 2026-02-24");
+        first(Urgency.LATER, "The newest backup is from 2026-02-24");
         backup = Optional.empty();
         first(Urgency.LATER, "There is no backup");
     }
@@ -201,7 +201,7 @@ class DiagnosisTest {
         freeBytes = GIB;
         assertThat(findings().getFirst().fields())
                 .containsEntry("code", "disk_fills")
-                .containsEntry("what", "The disk of /data/worker fills: 1.0 GiB are free")
+                .containsEntry("what", "The disk of /data/worker is almost full: 1.0 GiB are free")
                 .containsEntry("values", Map.of("folder", "/data/worker", "free_bytes", GIB));
     }
 

@@ -18,7 +18,7 @@ class DiskFullErrorsTest {
                         DiskFullErrors.withFullFolders(
                                 "No space left on device", List.of(full, Path.of(""))))
                 .isEqualTo(
-                        "No space left on device: make room for %s, or name a folder on another disk with --data."
+                        "No space left on device: free some space for %s, or choose a folder on another disk with --data."
                                 .formatted(full));
     }
 }

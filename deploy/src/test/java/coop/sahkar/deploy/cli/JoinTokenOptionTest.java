@@ -76,7 +76,7 @@ class JoinTokenOptionTest {
     void halfATokenIsNone() {
         assertThatThrownBy(() -> read(token.substring(0, token.length() / 2)))
                 .isInstanceOf(CommandFailure.class)
-                .hasMessageContaining("--join: the token");
+                .hasMessageContaining("--join: the join token");
     }
 
     @Test

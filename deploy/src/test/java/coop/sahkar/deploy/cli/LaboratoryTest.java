@@ -15,14 +15,14 @@ class LaboratoryTest {
     void aModelThatIsNotThereIsSaidAtOnce(String command) {
         Inside.Run run = Inside.run(Map.of(), command, "--model", "no-such.gguf");
 
-        assertThat(run.err()).startsWith("sahkar: no-such.gguf is no file that can be read");
+        assertThat(run.err()).startsWith("sahkar: no-such.gguf is not a readable file");
         assertThat(run.exitCode()).isEqualTo(ExitCode.USAGE);
     }
 
     @ParameterizedTest
     @CsvSource({"--kills, 5", "--tokens, 50"})
     void chaosHasOptionsOfItsOwn(String option, String value) {
-        refused("--kills and --tokens go with --chaos.", "demo", option, value);
+        refused("--kills and --tokens require --chaos.", "demo", option, value);
     }
 
     @Test
@@ -33,7 +33,7 @@ class LaboratoryTest {
     @Test
     void aDraftModelGuessesForAModelThatIsNamed() {
         refused(
-                "--draft-model goes with --drafts and --model.",
+                "--draft-model requires --drafts and --model.",
                 "bench",
                 "--drafts",
                 "--draft-model",
@@ -42,7 +42,7 @@ class LaboratoryTest {
 
     @Test
     void serversThatComputeNeedOneThatAnswers() {
-        refused("--rpc-server goes with --llama-server.", "bench", "--rpc-server", "rpc-server");
+        refused("--rpc-server requires --llama-server.", "bench", "--rpc-server", "rpc-server");
     }
 
     @ParameterizedTest

@@ -23,10 +23,10 @@ class LayerCoverageTest {
         pool.addWorkers(worker("c", true, 0, 6, ShardState.SHARD_STATE_LOADING));
         pool.addWorkers(worker("d", false, 0, 6, SERVING));
         LayerCoverage holders = new LayerCoverage(pool.build());
-        assertThat(holders.servedOnlyBy("a")).asString().isEqualTo("[blocks 0-1 of tiny]");
-        assertThat(holders.servedOnlyBy("b")).asString().isEqualTo("[blocks 4-5 of tiny]");
+        assertThat(holders.servedOnlyBy("a")).asString().isEqualTo("[layers 0-1 of tiny]");
+        assertThat(holders.servedOnlyBy("b")).asString().isEqualTo("[layers 4-5 of tiny]");
         assertThat(holders.servedOnlyBy("c")).isEmpty();
-        assertThat(holders.unreplicated()).asString().isEqualTo("[blocks 0-1, 4-5 of tiny]");
+        assertThat(holders.unreplicated()).asString().isEqualTo("[layers 0-1, 4-5 of tiny]");
         assertThat(holders.missing()).isEmpty();
     }
 
@@ -35,11 +35,11 @@ class LayerCoverageTest {
         PoolStatus.Builder pool = pool(3);
         assertThat(new LayerCoverage(pool.build()).missing())
                 .asString()
-                .isEqualTo("[blocks 0-2 of tiny]");
+                .isEqualTo("[layers 0-2 of tiny]");
         pool.addWorkers(worker("a", true, 0, 2, SERVING));
         assertThat(new LayerCoverage(pool.build()).missing())
                 .asString()
-                .isEqualTo("[blocks 2 of tiny]");
+                .isEqualTo("[layers 2 of tiny]");
     }
 
     @Test
@@ -49,19 +49,19 @@ class LayerCoverageTest {
         PoolStatus left = pool(6).addWorkers(worker("b", true, 0, 4, SERVING)).build();
         assertThat(DrainCommand.unreplicatedWarning(both, "b")).isEmpty();
         assertThat(DrainCommand.unreplicatedWarning(both, "a").orElseThrow())
-                .contains("blocks 4-5 of tiny");
+                .contains("layers 4-5 of tiny");
         assertThat(DrainCommand.resultMessage(Optional.of(both), Optional.of(alone), "b"))
-                .isEqualTo("It has left");
+                .isEqualTo("The worker has left");
         assertThat(DrainCommand.resultMessage(Optional.of(both), Optional.of(left), "a"))
-                .startsWith("It has left, and nobody serves blocks 4-5 of tiny now");
+                .startsWith("The worker has left, and no worker serves layers 4-5 of tiny now");
         assertThat(DrainCommand.resultMessage(Optional.of(both), Optional.of(both), "a"))
-                .as("its end is not noticed yet")
-                .contains("blocks 4-5 of tiny");
+                .as("the coordinator has not noticed the exit yet")
+                .contains("layers 4-5 of tiny");
         assertThat(DrainCommand.resultMessage(Optional.of(left), Optional.of(left), "c"))
                 .as("missing before, too")
-                .isEqualTo("It has left");
+                .isEqualTo("The worker has left");
         assertThat(DrainCommand.resultMessage(Optional.of(both), Optional.empty(), "a"))
-                .contains("no coordinator answers");
+                .contains("no coordinator is reachable");
     }
 
     private static PoolStatus.Builder pool(int blocks) {

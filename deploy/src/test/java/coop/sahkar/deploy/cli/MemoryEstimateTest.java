@@ -54,13 +54,14 @@ class MemoryEstimateTest {
 
     @Test
     void whatIsMissingIsSaid() {
-        assertThat(said(1)).contains("about 10.0 GiB").contains("No worker is here");
-        assertThat(said(1, worker(12).setPresent(false))).contains("No worker is here");
+        assertThat(said(1)).contains("about 10.0 GiB").contains("No worker is connected");
+        assertThat(said(1, worker(12).setPresent(false))).contains("No worker is connected");
         assertThat(said(1, worker(4), worker(3)))
-                .contains("; 2 workers lend 7.0 GiB. It answers once 3.0 GiB more are lent.");
+                .contains(
+                        "; 2 workers lend 7.0 GiB. The model is ready once workers lend 3.0 GiB more.");
         assertThat(said(1, worker(8), worker(8))).endsWith("; 2 workers lend 16.0 GiB.");
         assertThat(said(1, worker(4).setCardBytes(8 * GIB)))
-                .as("memory of graphics cards counts, too")
+                .as("GPU memory counts, too")
                 .endsWith("; 1 worker lends 12.0 GiB.");
     }
 
@@ -69,7 +70,7 @@ class MemoryEstimateTest {
         WorkerStatus.Builder busy = worker(8).addShards(shard("other@1", 5));
         assertThat(said(1, busy, busy))
                 .contains("lend 16.0 GiB, of which other models use 5.0 GiB")
-                .doesNotContain("more are lent");
+                .doesNotContain("is ready once workers lend");
         WorkerStatus.Builder own = worker(8).addShards(shard("large@1", 5));
         assertThat(said(1, own, own)).doesNotContain("other models");
     }
@@ -89,12 +90,13 @@ class MemoryEstimateTest {
                                         .setMemoryBytes(GIB))
                         .build();
         assertThat(MemoryEstimate.describe(model(1), "large", pool))
-                .endsWith("other models use 9.0 GiB. It answers once 3.0 GiB more are lent.");
+                .endsWith(
+                        "other models use 9.0 GiB. The model is ready once workers lend 3.0 GiB more.");
     }
 
     @Test
     void aPartThatIsLargerThanAnyWorkerIsSaid() {
         assertThat(said(5, worker(4), worker(4), worker(4)))
-                .contains("It answers once one worker lends 5.0 GiB");
+                .contains("The model is ready once a single worker lends 5.0 GiB");
     }
 }

@@ -198,7 +198,7 @@ class ModelLocatorTest {
     @Test
     void aMetadataFileOfMacOsIsRecognized() throws Exception {
         Files.writeString(folder.resolve("._a.gguf"), "\0\5\26\7\0\2\0\0Mac OS X");
-        assertThatThrownBy(() -> nameOf("._a.gguf")).hasMessageContaining("metadata file of macOS");
+        assertThatThrownBy(() -> nameOf("._a.gguf")).hasMessageContaining("macOS metadata file");
     }
 
     @Test
@@ -213,13 +213,13 @@ class ModelLocatorTest {
         Files.write(
                 folder.resolve("model.safetensors"), "\20\0\0\0\0\0\0\0{\"a\":{}}".getBytes(UTF_8));
         assertThatThrownBy(() -> open(folder.toString()))
-                .hasMessageContaining("in safetensors; take it in GGUF");
+                .hasMessageContaining("a safetensors model; use a GGUF version");
     }
 
     @Test
     void anAddressThatIsNoHubsIsFetchedFirst() {
         assertThatThrownBy(() -> open("https://models.example/a.gguf"))
-                .hasMessageContaining("fetch the file and publish that, with --url");
+                .hasMessageContaining("download the file and publish it, adding --url");
     }
 
     @Test
@@ -242,9 +242,9 @@ class ModelLocatorTest {
                     Map.of("HF_ENDPOINT", "http://127.0.0.1:" + hub.getAddress().getPort());
             assertThatThrownBy(() -> ModelLocator.open("some:8b", environment, _ -> {}))
                     .hasMessage(
-                            "some:8b is no file that can be read; of a hub, take hf.co/user/Some-8B-GGUF.");
+                            "some:8b is not a readable file; for a hub model, try hf.co/user/Some-8B-GGUF.");
             assertThatThrownBy(() -> ModelLocator.open("other", environment, _ -> {}))
-                    .hasMessageContaining("name one that is there");
+                    .hasMessageContaining("specify an existing file");
         } finally {
             hub.stop(0);
         }

@@ -50,7 +50,9 @@ class SahkarTest {
     void everyCommandTeaches(String command) {
         Inside.Run result = run(command, "--help");
         assertThat(result.exitCode()).isZero();
-        assertThat(result.out()).contains("Usage: sahkar " + command, "Example").doesNotContain("Exit codes:");
+        assertThat(result.out())
+                .contains("Usage: sahkar " + command, "Example")
+                .doesNotContain("Exit codes:");
         assertThat(result.out().lines()).allMatch(line -> line.length() <= 100);
     }
 
@@ -115,8 +117,8 @@ class SahkarTest {
 
     @ParameterizedTest
     @CsvSource({
-        "memory=8G\\nmemory=4G, 'memory is set twice, to 8G and to 4G; the latter counts'",
-        "log-disk=1G\\nLOG_DISK=2G, 'LOG_DISK is set twice, to 1G and to 2G; the latter counts'",
+        "memory=8G\\nmemory=4G, 'memory is set twice, to 8G and to 4G; the last value is used'",
+        "log-disk=1G\\nLOG_DISK=2G, 'LOG_DISK is set twice, to 1G and to 2G; the last value is used'",
     })
     void whatASettingsFileSetsTwiceIsNamed(String lines, String said) throws IOException {
         Path settings = Files.writeString(folder.resolve("s"), lines.replace("\\n", "\n"));
@@ -222,7 +224,7 @@ class SahkarTest {
         Path settings = Files.writeString(folder.resolve("s"), "threads=four");
         String config = "--config=" + settings;
         assertThat(run("worker", config).err())
-                .contains("'four' is no whole", "threads in " + settings);
+                .contains("'four' is not a whole", "threads in " + settings);
         assertThat(run(Map.of("SAHKAR_MEMORY", " \"lots\""), "worker").err())
                 .contains("'lots' is not", "(SAHKAR_MEMORY in the environment)");
         assertThat(run("worker", config, "--threads=six").err())
@@ -267,8 +269,8 @@ class SahkarTest {
     /** 192.0.2.1 is for examples in texts (RFC 5737), and no machine's. */
     @ParameterizedTest
     @CsvSource({
-        "192.0.2.1:7311, say so with --advertise",
-        "nowhere.invalid:7311, No machine is called nowhere.invalid"
+        "192.0.2.1:7311, add --advertise",
+        "nowhere.invalid:7311, Unknown host nowhere.invalid"
     })
     void onlyThisMachineCanBeListenedAt(String listen, String said) {
         for (String command : new String[] {"coordinator", "worker"}) {
@@ -309,7 +311,7 @@ class SahkarTest {
                 .contains(absent + " cannot be read: there is no such file");
         String file = Files.writeString(folder.resolve("file"), "").toString();
         assertThat(runIsolated("worker", "--data", file).err())
-                .containsPattern("cannot be made \\((?!/).+\\); choose another with --data");
+                .containsPattern("cannot be created \\((?!/).+\\); choose another with --data");
     }
 
     /** It would serve its own pool, and be taken for a member of the other. */
@@ -333,7 +335,7 @@ class SahkarTest {
         for (String command : new String[] {"status", "worker", "models"}) {
             Inside.Run result = Inside.run(nobody, command, "-c", at);
             assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
-            assertThat(result.err()).contains("certificate of the co-operative");
+            assertThat(result.err()).contains("the co-operative's CA certificate");
         }
     }
 
@@ -365,7 +367,7 @@ class SahkarTest {
         Path text = Files.writeString(folder.resolve("README.md"), "# A model\n\nRead me first.");
         Inside.Run file = runIsolated("publish", text.toString());
         assertThat(file.exitCode()).isEqualTo(ExitCode.FAILED);
-        assertThat(file.err()).contains("README.md", "name a file that ends in .gguf");
+        assertThat(file.err()).contains("README.md", "give a .gguf file");
         assertThat(runIsolated("publish", folder.toString()).err())
                 .contains("without a GGUF file; name");
         Files.copy(text, folder.resolve("b.gguf"));
@@ -381,9 +383,9 @@ class SahkarTest {
     void aSecondModelIsForDraftsOnly() {
         for (String[] words :
                 new String[][] {
-                    {"draft", "", "Name the model"},
-                    {"draft large", "", "or say --none"},
-                    {"draft large small", "--none", "or say --none"},
+                    {"draft", "", "Specify the model"},
+                    {"draft large", "", "or use --none"},
+                    {"draft large small", "--none", "or use --none"},
                     {"withdraw one other", "", "Only draft takes a second model"},
                     {"keep one", "--none", "Only draft takes a second model"}
                 }) {

@@ -50,7 +50,9 @@ class SavedAddressesTest {
                 .containsExactly("other:1");
         Endpoint moved = new Endpoint("::1", 7400);
         SavedAddresses elsewhere = SavedAddresses.resolve(data, moved, List.of(), USUAL);
-        assertThat(elsewhere.advertised()).as("told of another address").isEmpty();
+        assertThat(elsewhere.advertised())
+                .as("they were advertised for another listen address")
+                .isEmpty();
         elsewhere.write(data);
         assertThat(SavedAddresses.resolve(data, null, List.of(), USUAL).listen()).isEqualTo(moved);
     }
@@ -72,6 +74,10 @@ class SavedAddressesTest {
         Inside.Run run = Inside.run(Map.of(), command, "--data", data.toString());
         assertThat(run.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(run.err())
-                .contains("0.0.0.0:7400", "last start", "--expose-without-encryption", "127.0.0.1");
+                .contains(
+                        "0.0.0.0:7400",
+                        "previous start",
+                        "--expose-without-encryption",
+                        "127.0.0.1");
     }
 }

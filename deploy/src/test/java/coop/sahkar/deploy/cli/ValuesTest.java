@@ -49,7 +49,7 @@ class ValuesTest {
     @ValueSource(strings = {"0", "0G", "0,0 GB"})
     void nothingNeedsNoUnit(String text) {
         assertThatThrownBy(() -> new MemorySize.Converter().convert(text))
-                .hasMessageContaining("is nothing");
+                .hasMessageContaining("is zero");
     }
 
     @ParameterizedTest
@@ -183,6 +183,9 @@ class ValuesTest {
         assertThat(notes).isEmpty();
         assertThat(CoordinatorRunner.normalizeOrigin("example.org", notes::add))
                 .isEqualTo("example.org");
-        assertThat(notes).singleElement().asString().contains("'example.org' is no origin such as");
+        assertThat(notes)
+                .singleElement()
+                .asString()
+                .contains("'example.org' is not an origin such as");
     }
 }

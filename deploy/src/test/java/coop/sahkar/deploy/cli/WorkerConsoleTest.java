@@ -18,11 +18,12 @@ class WorkerConsoleTest {
         screen.onReady(self("127.0.0.1:40112"));
         screen.onRelayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
         assertThat(lines.getLast())
-                .endsWith("That is slower; with --listen 127.0.0.1:7400 they may come directly");
+                .endsWith("That is slower; --listen 127.0.0.1:7400 may allow direct connections");
         screen.onReady(self("home.example:7400"));
         screen.onRelayed("127.0.0.1:7311", "nobody answers at home.example:7400");
         assertThat(lines.getLast())
-                .endsWith("That is slower; --advertise and a forwarded port help");
+                .endsWith(
+                        "That is slower; --advertise and a forwarded port allow direct connections");
     }
 
     private static WorkerDescriptor self(String endpoint) {

@@ -48,7 +48,7 @@ class DemoIT {
         assertThat(run.exitCode()).as(run.err()).isZero();
         assertThat(run.out().lines().distinct()).hasSize(1);
         assertThat(run.out().lines()).hasSize(3);
-        assertThat(run.err()).contains("3 answers, 3 workers killed, 3 texts the same");
+        assertThat(run.err()).contains("3 completions, 3 workers killed, 3 texts identical");
         assertThat(sahkar.workers()).isEmpty();
     }
 

@@ -30,7 +30,7 @@ class PartitionsIT {
 
     @BeforeEach
     void needsNetworks() {
-        NetworksHere.orSkip("networks that break between coordinators");
+        NetworksHere.orSkip("network partitions between coordinators");
     }
 
     /** A small campaign of {@code sahkar faults --coordinators 3 --partitions}. */
@@ -56,7 +56,7 @@ class PartitionsIT {
                 local = run(pool, internet, PartitionBench.ReadMode.LOCAL, more);
             }
             assertThat(local.checkResult().violations())
-                    .as("a leader that is cut off tells the past: %s%n%s", local.table(), steps)
+                    .as("an isolated leader serves stale reads: %s%n%s", local.table(), steps)
                     .isNotEmpty()
                     .allMatch(fault -> fault.contains(" reads "));
             assertThat(local.table()).contains("NOT LINEARIZABLE");

@@ -19,7 +19,7 @@ class RouteDiagramTest {
                 .startsWith(
                         "  +------------+     +------------+",
                         "  | worker-1   |     | worker-2   |",
-                        "  | blocks 0-1 | --> | blocks 2-5 |",
+                        "  | layers 0-1 | --> | layers 2-5 |",
                         "  | pid 101    |     | pid 102    |",
                         "  +------------+     +------------+")
                 .last()
@@ -31,7 +31,7 @@ class RouteDiagramTest {
     @Test
     void oneWorkerNeedsNoWayBack() {
         assertThat(RouteDiagram.draw(List.of(new RouteDiagram.Box("worker-1", 1, new Span(0, 6)))))
-                .contains("blocks 0-5")
+                .contains("layers 0-5")
                 .doesNotContain("tokens");
     }
 }

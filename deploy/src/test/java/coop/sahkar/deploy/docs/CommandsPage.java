@@ -52,7 +52,7 @@ final class CommandsPage {
     }
 
     private void exitCodes() {
-        text.append("\n## Exit codes\n\n| code | means |\n|---|---|\n");
+        text.append("\n## Exit codes\n\n| code | meaning |\n|---|---|\n");
         for (String line : Commands.exitCodes()) {
             int colon = line.indexOf(':');
             row(line.substring(0, colon).strip(), line.substring(colon + 1));
@@ -64,12 +64,13 @@ final class CommandsPage {
         String rows = rows(command);
         String more = name.contains(" ") ? rows(command.getParent()) : "";
         if (!more.isEmpty() && rows.contains(more)) {
-            text.append("It takes what `sahkar %s` takes".formatted(name.replaceFirst(" .*", "")));
+            text.append(
+                    "Accepts the options of `sahkar %s`".formatted(name.replaceFirst(" .*", "")));
             rows = rows.replace(more, "");
-            text.append(rows.isEmpty() ? ".\n" : ", and more.\n");
+            text.append(rows.isEmpty() ? ".\n" : ", plus these.\n");
         }
         if (!rows.isEmpty()) {
-            text.append("\n| takes | |\n|---|---|\n").append(rows);
+            text.append("\n| option | |\n|---|---|\n").append(rows);
         }
     }
 

@@ -89,7 +89,8 @@ class DocumentationTest {
                 example.commands().stream()
                         .map(commands::deed)
                         .filter(deed -> !product.tries(test.group(1), deed))
-                        .forEach(deed -> untried.add(example + " not by it: " + deed));
+                        .forEach(
+                                deed -> untried.add(example + " is not run by that test: " + deed));
             }
         }
         assertThat(untried).isEmpty();
@@ -161,7 +162,7 @@ class DocumentationTest {
                 unknown.put(page.file().toString(), names);
             }
         }
-        assertThat(unknown).as("named and not there").isEmpty();
+        assertThat(unknown).as("documented names that do not exist").isEmpty();
     }
 
     @Test
@@ -174,7 +175,7 @@ class DocumentationTest {
                             name.startsWith("tiers.")
                                     ? "`%s`".formatted(name.replaceFirst("\\.\\w+", ".NAME"))
                                     : "| `%s` | %s |".formatted(name, value);
-                    assertThat(all).as("a row that says what a new pool has").contains(row);
+                    assertThat(all).as("a table row with the default value").contains(row);
                 });
     }
 
@@ -188,7 +189,7 @@ class DocumentationTest {
             CommandsPage.write(content);
         }
         assertThat(CommandsPage.written())
-                .as("docs/commands.md; -Dsahkar.docs.update=true writes it anew")
+                .as("docs/commands.md; regenerate it with -Dsahkar.docs.update=true")
                 .isEqualTo(content);
     }
 

@@ -117,7 +117,7 @@ class ArchitecturesIT {
             shows("chain", row.get(0), () -> chains(chat));
             shows("drafts", row.get(2), () -> drafts(chat));
             shows("next turn", row.get(3), () -> keepsATurn(chat));
-            shows("shared beginning", row.get(4), () -> sharesABeginning(chat));
+            shows("shared prefix", row.get(4), () -> sharesABeginning(chat));
             shows("repair", row.get(1), () -> repairs(chat));
         } finally {
             pool().withdraw(pool().model());

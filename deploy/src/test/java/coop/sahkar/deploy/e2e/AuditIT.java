@@ -42,9 +42,9 @@ class AuditIT {
                     .filteredOn(worker -> !worker.getExcluded().isEmpty())
                     .hasSize(1);
             assertThat(books(pool))
-                    .as("what it earned until then")
+                    .as("its earnings are withheld")
                     .containsPattern("worker/" + faulty + " +exclusion");
-            await("its donor to read why")
+            await("the worker to print the reason")
                     .until(() -> pool.node(faulty).output().contains("has excluded " + faulty));
             pool.awaitPresent(WORKERS - 1);
             for (int i = 0; i < 2 * WORKERS; i++) {
@@ -52,7 +52,7 @@ class AuditIT {
             }
 
             pool.node(faulty).close();
-            assertThat(pool.run("workers", "readmit", faulty)).contains("may take part again");
+            assertThat(pool.run("workers", "readmit", faulty)).contains("is readmitted");
             pool.startWorker(faulty);
             pool.awaitOnePartEach(WORKERS);
             assertThat(excluded(pool, faulty)).isEmpty();

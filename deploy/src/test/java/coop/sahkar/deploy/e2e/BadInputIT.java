@@ -148,7 +148,7 @@ class BadInputIT extends WithPool {
             out.write(hello);
             DataInputStream in = new DataInputStream(socket.getInputStream());
             byte[] reply = in.readNBytes(in.readInt());
-            assertThat(in.read()).as("hung up on").isNegative();
+            assertThat(in.read()).as("the connection is closed").isNegative();
             return LinkReply.parseFrom(reply).getRefused().getMessage();
         }
     }
@@ -179,7 +179,7 @@ class BadInputIT extends WithPool {
         outside.getTensorsBuilder(3).getDataBuilder().setOffset(truth.getFileBytes());
         publishRefused(outside, "lies outside the file");
         publishRefused(truth.toBuilder().setBlockCount(1_000_000), "block_count");
-        publishRefused(truth.toBuilder().setBlockCount(7), "block 6 has no tensor");
+        publishRefused(truth.toBuilder().setBlockCount(7), "layer 6 has no tensor");
         publishRefused(truth.toBuilder().setName("../../etc/passwd"), "name");
 
         Manifest.Builder forged = truth.toBuilder().setName("forged");

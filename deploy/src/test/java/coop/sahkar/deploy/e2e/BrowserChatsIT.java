@@ -199,7 +199,7 @@ class BrowserChatsIT extends InBrowser {
             page.addInitScript(
                     "Object.defineProperty(window, 'indexedDB', { get() { throw new Error(); } })");
             gita.open("/");
-            page.getByText("This browser keeps no chats").waitFor();
+            page.getByText("This browser cannot save chats").waitFor();
             gita.assertFine();
         }
     }
@@ -241,7 +241,7 @@ class BrowserChatsIT extends InBrowser {
             Page page = answered(gita, "Yes.");
             page.locator(".unfold").click();
             take(page, "{\"format\": \"sahkar-ch");
-            page.getByText("This file holds no chats").waitFor();
+            page.getByText("This file is not a Sahkar chat export").waitFor();
             take(
                     page,
                     """
@@ -304,7 +304,7 @@ class BrowserChatsIT extends InBrowser {
             Page page = gita.page();
             page.route("**/v1/models", Route::abort);
             gita.open("/");
-            page.locator(".foot").getByText("This coordinator does not answer.").waitFor();
+            page.locator(".foot").getByText("The coordinator is not responding.").waitFor();
             page.unroute("**/v1/models");
             page.locator(".setup select").waitFor();
             assertThat(page.locator(".problem").count()).isZero();

@@ -61,7 +61,7 @@ class BrowserPagesIT extends InBrowser {
             page.reload();
             page.locator(".shelf .title").click();
             assertThat(page.locator("li.assistant").count())
-                    .as("kept by the browser")
+                    .as("saved in the browser")
                     .isEqualTo(answers);
             carryOver(page.waitForDownload(() -> page.getByText("Export").click()).path(), answers);
         }
@@ -95,7 +95,7 @@ class BrowserPagesIT extends InBrowser {
                 pool.awaitPresent(PARTS);
             }
         }
-        assertThat(lost).as("what is said of a lost machine").isNotEmpty();
+        assertThat(lost).as("the note about the lost machine").isNotEmpty();
     }
 
     /** What one browser exported, another takes. */
@@ -126,7 +126,7 @@ class BrowserPagesIT extends InBrowser {
             page.getByText("You are \u2068asha\u2069.").waitFor();
 
             page.getByText("All settings, and how to change one").click();
-            page.getByText("Who may ask, and how much").click();
+            page.getByText("Access and rate limits").click();
             page.getByLabel("Members, requests a minute").fill("6000");
             page.getByPlaceholder("Why?").fill(why);
             page.getByText("Put 1 change to the vote").click();
@@ -150,7 +150,7 @@ class BrowserPagesIT extends InBrowser {
             Page page = dara.page();
             dara.holds(operator);
             dara.open("/operate");
-            page.getByLabel("Whose").fill("emil");
+            page.getByLabel("Owner").fill("emil");
             page.getByText("Make a key").click();
             String made = page.locator("[role=status] code").textContent();
             assertThat(status("/v1/account", made)).isEqualTo(200);

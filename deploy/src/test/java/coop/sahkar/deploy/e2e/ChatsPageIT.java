@@ -60,7 +60,7 @@ class ChatsPageIT extends InBrowser {
             Page page = hema.page();
             hema.open("/");
             assertThat(page.evaluate("document.activeElement.id"))
-                    .as("where whatever is typed goes")
+                    .as("the focused element")
                     .isEqualTo("write");
             page.evaluate(MANY_CHATS);
             Locator titles = page.locator(".shelf .title bdi");
@@ -69,7 +69,7 @@ class ChatsPageIT extends InBrowser {
             page.locator(".shelf li:only-child .title").click();
             page.getByText("Answer 17.").waitFor();
             assertThat(page.locator("li h2").allTextContents())
-                    .as("who speaks, for whoever only hears it")
+                    .as("speaker headings for screen readers")
                     .containsExactly("You said:", "The model said:");
 
             page.getByTitle("Rename").click();
@@ -78,7 +78,7 @@ class ChatsPageIT extends InBrowser {
             page.locator(".shelf .title bdi").getByText("दाल").waitFor();
             assertThat(page.evaluate("document.activeElement.title")).isEqualTo("Rename");
             page.getByPlaceholder("Search in chats").fill("of nothing of the kind");
-            page.getByText("No chat speaks of this.").waitFor();
+            page.getByText("No matching chats.").waitFor();
             hema.assertFine();
         }
     }
@@ -99,7 +99,7 @@ class ChatsPageIT extends InBrowser {
             said.waitFor();
             assertThat(field.inputValue()).isEmpty();
             double folded = said.boundingBox().height;
-            page.getByText("Show all of it").click();
+            page.getByText("Show all").click();
             page.getByText("Show less").waitFor();
             assertThat(folded).isLessThan(640).isLessThan(said.boundingBox().height / 10);
             ines.answer();
@@ -123,7 +123,7 @@ class ChatsPageIT extends InBrowser {
             kiran.open("/");
             page.evaluate("full = true");
             kiran.ask("first");
-            Locator warning = page.getByText("This browser has no room left");
+            Locator warning = page.getByText("This browser’s storage is full");
             warning.waitFor();
             page.evaluate("full = false");
             kiran.ask("second");
@@ -199,8 +199,8 @@ class ChatsPageIT extends InBrowser {
             page.clock().fastForward("10:00");
             page.getByText("The connection was lost in the middle of the answer.").waitFor();
             jaya.assertFine();
-            page.getByText("Go on").click();
-            assertThat(page.locator("li.user").nth(1).textContent()).contains("Go on");
+            page.getByText("Continue").click();
+            assertThat(page.locator("li.user").nth(1).textContent()).contains("Continue");
         }
     }
 }

@@ -96,7 +96,7 @@ final class ClientTable {
         int begin = text.indexOf(BEGIN);
         int end = text.indexOf(END);
         if (begin < 0 || end < begin) {
-            throw new IOException(page + " has no place for the table");
+            throw new IOException(page + " has no table markers");
         }
         return List.of(
                 text.substring(0, begin),

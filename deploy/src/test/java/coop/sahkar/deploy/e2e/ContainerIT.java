@@ -60,7 +60,7 @@ class ContainerIT {
 
     private static void awaitAnswer(Containers containers) {
         Http gateway = containers.gateway(COORDINATOR);
-        await("an answer")
+        await("a completion")
                 .untilAsserted(() ->
                         assertThat(gateway.post("/v1/chat/completions", QUESTION).body())
                                 .contains("A worker is a computer"));

@@ -81,7 +81,7 @@ final class Diary implements AutoCloseable {
     /** Something happens. */
     synchronized void happens(String what) {
         events.add(new Entry(now(), what));
-        System.out.printf("%6.0f s: %s (%d answers)%n", now(), what, answers.size());
+        System.out.printf("%6.0f s: %s (%d completions)%n", now(), what, answers.size());
     }
 
     /** Waits for the next answer to a question; how many seconds that took. */
@@ -113,7 +113,7 @@ final class Diary implements AutoCloseable {
         outages.sort(Comparator.comparingDouble(Outage::seconds).reversed());
         StringBuilder text =
                 new StringBuilder(
-                        "%d answered, %d refused or lost in %.0f s; longest times without an answer:%n"
+                        "%d completed, %d failed in %.0f s; longest outages:%n"
                                 .formatted(answers.size(), failures.size(), now()));
         outages.stream()
                 .limit(SHOWN)
@@ -137,8 +137,8 @@ final class Diary implements AutoCloseable {
         return new Outage(
                 from,
                 end - from,
-                causes.isEmpty() ? "nothing had happened" : String.join(", ", causes),
-                told.isEmpty() ? "nobody was refused" : told.getLast());
+                causes.isEmpty() ? "no recent event" : String.join(", ", causes),
+                told.isEmpty() ? "no request failed" : told.getLast());
     }
 
     private static List<String> within(List<Entry> entries, double from, double end) {

@@ -111,13 +111,13 @@ class DiskFullErrorsIT {
 
             assertThat(refusal).hasMessageContaining("No space left").hasMessageContaining("log");
             TimeLimit.check("the slowest publishing", slowest, ANSWER_BOUND);
-            await("its end").until(() -> !coordinator.alive());
+            await("the coordinator to exit").until(() -> !coordinator.alive());
             assertThat(coordinator.exitCode()).isEqualTo(ExitCode.LOG_FAILED);
             assertThat(coordinator.output()).contains("No space left").contains("start");
 
             disk.fill();
             try (Node tooEarly = pool.launchCoordinator()) {
-                await("its end").until(() -> !tooEarly.alive());
+                await("the coordinator to exit").until(() -> !tooEarly.alive());
                 assertThat(tooEarly.exitCode()).isEqualTo(ExitCode.LOG_FAILED);
             }
 

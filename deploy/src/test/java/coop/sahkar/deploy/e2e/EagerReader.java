@@ -36,7 +36,7 @@ final class EagerReader implements AutoCloseable {
     int answers() {
         Throwable why = fault;
         if (why != null) {
-            throw new AssertionError("a reader noticed: " + why, why);
+            throw new AssertionError("a streaming client failed: " + why, why);
         }
         return answers.get();
     }

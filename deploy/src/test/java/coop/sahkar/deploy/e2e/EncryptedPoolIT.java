@@ -215,7 +215,10 @@ class EncryptedPoolIT {
         List<String> words = third.command("join", first.gateway(), "--expose-without-encryption");
         Distribution.Run open = runOn(third.name(), words);
         assertThat(open.exitCode()).isNotZero();
-        assertThat(open.err()).contains("join with a token", "--join FILE");
+        assertThat(open.err())
+                .contains(
+                        "join with --join FILE",
+                        "a token from 'sahkar identity token --role coordinator'");
         return third;
     }
 
@@ -240,7 +243,7 @@ class EncryptedPoolIT {
             assertThat(refused(first, words, "")).contains("a certificate of the co-operative");
         }
         assertThat(refused(first, List.of("identity", "list"), ""))
-                .contains("holds no coordinator's certificate");
+                .contains("has no coordinator certificate");
     }
 
     /** What is refused to somebody elsewhere who has the public certificate, and a key or none. */
@@ -291,7 +294,7 @@ class EncryptedPoolIT {
         assertThat(elsewhere(first, keys, key).out()).contains("asha").doesNotContain("olga");
         refused(first, keys, "");
         assertThat(elsewhere(first, List.of("models", "keep", model), operator).out())
-                .contains("stays");
+                .contains("will not be withdrawn");
         Inside.Run usage = // of whoever leads
                 elsewhere(first, List.of("usage", "-c", others), operator);
         assertThat(usage.exitCode()).as(usage.err()).isZero();
@@ -299,9 +302,9 @@ class EncryptedPoolIT {
                 List.of(List.of("models"), List.of("status"), List.of("ledger"))) {
             assertThat(elsewhere(first, words, "")).matches(run -> run.exitCode() == 0);
         }
-        String books = scratch.resolve("books.csv").toString();
+        String books = scratch.resolve("ledger.csv").toString();
         assertThat(elsewhere(first, List.of("ledger", "export", books), "").exitCode()).isZero();
-        await("the books to have what was asked")
+        await("the usage to reach the ledger")
                 .until(() ->
                         elsewhere(first, List.of("ledger", "statement", "w1"), "").exitCode() == 0);
         assertThat(Path.of(books)).isNotEmptyFile();

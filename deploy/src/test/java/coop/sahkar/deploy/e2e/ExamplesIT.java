@@ -61,7 +61,7 @@ class ExamplesIT extends WithPool {
                 example.with("127.0.0.1:7311", pool().address())
                         .with("key-0f3a6c1d2b4e5f60", key)
                         .with("old-model", pool().model())
-                        .with("(?=books\\.csv|pool\\.backup)", folder + "/");
+                        .with("(?=(?:books|ledger)\\.csv|pool\\.backup)", folder + "/");
         Map<String, String> environment =
                 Map.of(
                         "HOME", folder.toString(),
@@ -81,7 +81,7 @@ class ExamplesIT extends WithPool {
             throws Exception {
         Files.createSymbolicLink(folder.resolve("sahkar"), Distribution.launcher());
         Files.writeString(folder.resolve(".curlrc"), "fail-with-body\nsilent\nshow-error\n");
-        Path said = folder.resolve("said.txt");
+        Path said = folder.resolve("output.txt");
         ProcessBuilder shell = new Distribution(folder).command(List.of());
         shell.environment().putAll(environment);
         Process process =
@@ -93,7 +93,7 @@ class ExamplesIT extends WithPool {
                         .start();
         boolean ended = process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         process.destroyForcibly();
-        assertThat(ended).as("it ends; it said %s", Files.readString(said)).isTrue();
+        assertThat(ended).as("the shell exited; output: %s", Files.readString(said)).isTrue();
         assertThat(process.exitValue()).as(Files.readString(said)).isZero();
     }
 }

@@ -102,7 +102,7 @@ class GatewayBreadthIT extends WithPool {
     @Test
     void whateverFormIsAskedForTheFinishedAnswerHasIt() throws Exception {
         int finished = holdsToThem(new SchemaMaker(20261123).schemas(SCHEMAS));
-        assertThat(finished).as("answers that came to their end").isGreaterThan(SCHEMAS * 3 / 4);
+        assertThat(finished).as("finished completions").isGreaterThan(SCHEMAS * 3 / 4);
     }
 
     /** Each answer that came to its end validates; gives how many did. */

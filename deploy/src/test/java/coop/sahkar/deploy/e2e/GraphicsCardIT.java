@@ -35,17 +35,16 @@ class GraphicsCardIT {
         try (TestPool pool = TestPool.start(scratch)) {
             Node card = pool.startWorkerIn(GraphicsCardIT::withCard, "card", "--gpu", "999");
             pool.awaitPresent(1);
-            if (card.output().contains("finds no graphics card")) {
-                Assumptions.abort(
-                        "no graphics card; install mesa-vulkan-drivers, and build where npm works");
+            if (card.output().contains("found no GPU")) {
+                Assumptions.abort("no GPU; install mesa-vulkan-drivers, and build where npm works");
             }
             pool.startWorker("worker-1", "--gpu", "off");
             pool.startWorker("worker-2", "--gpu", "off");
             pool.awaitPresent(3);
             pool.publish(Distribution.bundledModel(), 3);
             pool.awaitOnePartEach(3);
-            awaitWord(card, "is given 999 layers");
-            assertThat(card.output()).doesNotContain("is given up");
+            awaitWord(card, "offloading 999 layers");
+            assertThat(card.output()).doesNotContain("GPU disabled, falling back to the CPU");
 
             Completion whole = pool.client().complete(question(pool));
             assertThat(whole.text()).isNotBlank();
@@ -77,13 +76,13 @@ class GraphicsCardIT {
                                             "CARD_LOST_FILE=" + lost),
                             "lent-card");
             pool.awaitPresent(1);
-            Assumptions.assumeTrue(card.output().contains("of its memory"), "no graphics card");
+            Assumptions.assumeTrue(card.output().contains("MB of GPU memory"), "no GPU");
             pool.publish(Distribution.bundledModel(), 1);
             pool.awaitOnePartEach(1);
-            awaitWord(card, "layers of the blocks");
+            awaitWord(card, "layers of span");
 
             assertThat(struck(pool, () -> Files.createFile(lost))).isNotBlank();
-            awaitWord(card, "its driver has just failed");
+            awaitWord(card, "its driver just crashed");
             assertThat(card.alive()).as("the same process").isTrue();
             assertThat(pool.client().complete(question(pool)).text()).isNotBlank();
         }
@@ -93,7 +92,7 @@ class GraphicsCardIT {
         try {
             return Preload.compiled("cards/lost.c", scratch.resolve("lost.so"));
         } catch (IOException e) {
-            return Assumptions.abort("a driver that fails takes a C compiler: " + e);
+            return Assumptions.abort("the failing driver needs a C compiler: " + e);
         }
     }
 
@@ -126,7 +125,7 @@ class GraphicsCardIT {
                     done = true;
                 }
             }
-            assertThat(done).as("the answer is long enough").isTrue();
+            assertThat(done).as("the completion is long enough").isTrue();
             return stream.completion().text();
         }
     }

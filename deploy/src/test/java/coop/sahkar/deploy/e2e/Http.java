@@ -103,7 +103,7 @@ final class Http {
             socket.getOutputStream().write(head.getBytes(StandardCharsets.US_ASCII));
             socket.getOutputStream().write(content);
             if (socket.getInputStream().read() != 'H') {
-                throw new IOException("no HTTP answer");
+                throw new IOException("no HTTP response");
             }
             socket.setSoLinger(true, 0); // a reset, not a goodbye
         }

@@ -66,13 +66,13 @@ class HubIT {
                 TestPool pool = TestPool.start(scratch).withWorkers(half, hub.environment())) {
             start(pool, half);
             try (Node publisher = pool.running("publish", hub.model())) {
-                await("half of it to be fetched").until(hub::holds);
+                await("half of the model to be downloaded").until(hub::holds);
                 for (int i = 1; i <= WORKERS; i++) {
                     pool.node("worker-" + i).kill();
                 }
                 hub.release();
                 start(pool, half);
-                await("the publisher's end").until(() -> !publisher.alive());
+                await("the publisher to exit").until(() -> !publisher.alive());
 
                 assertThat(publisher.exitCode()).as(publisher.output()).isZero();
                 assertThat(publisher.output()).contains("It takes about", "3 workers lend");
@@ -81,7 +81,8 @@ class HubIT {
             String id = pool.client().models().getFirst().id();
             assertThat(pool.client().complete(Questions.continued(id, 8)).text()).isNotEmpty();
             assertThat(hub.sent())
-                    .as("read once by the publisher, and once by the workers; nothing from anew")
+                    .as(
+                            "read once by the publisher and once by the workers; no download starts over")
                     .isBetween(2 * bytes - (1 << 20), 2 * bytes + bytes / 4);
             for (int i = 1; i <= WORKERS; i++) {
                 assertThat(bytesUnder(scratch.resolve("worker-" + i))).isLessThan(bytes / 2);
@@ -102,7 +103,9 @@ class HubIT {
             assertThat(asked(pool, hub)).contains("It takes about");
             long sent = hub.sent();
             assertThat(asked(pool, hub)).contains("Architecture llama");
-            assertThat(hub.sent() - sent).as("it is there now").isLessThan(Files.size(file) / 2);
+            assertThat(hub.sent() - sent)
+                    .as("the model is already published")
+                    .isLessThan(Files.size(file) / 2);
         }
     }
 
@@ -110,7 +113,7 @@ class HubIT {
     private static String asked(TestPool pool, LocalHub hub) throws Exception {
         try (Node asker =
                 pool.running("complete", "--model", hub.model(), "--max-tokens", "4", "members")) {
-            await("an answer").until(() -> !asker.alive());
+            await("the command to exit").until(() -> !asker.alive());
             assertThat(asker.exitCode()).as(asker.output()).isZero();
             return asker.output();
         }

@@ -22,12 +22,12 @@ final class HungUp {
     static void isNoticed(Pool pool, ClientCase.Check hangUp) throws Exception {
         Http http = new Http(pool.address());
         double before = count(http);
-        await("an abandoned answer")
+        await("an abandoned generation")
                 .until(() -> {
                     hangUp.run();
                     return count(http) > before;
                 });
-        await("free workers").until(pool::idle);
+        await("idle workers").until(pool::idle);
     }
 
     private static double count(Http http) throws IOException, InterruptedException {

@@ -16,7 +16,7 @@ class InterruptedPublishIT {
 
     @Test
     void saysThatWorkersLackAPart() throws Exception {
-        Path said = scratch.resolve("said.txt");
+        Path said = scratch.resolve("output.txt");
         try (TestPool pool = TestPool.start(scratch)) {
             String model = Distribution.bundledModel().toString();
             Process publisher =
@@ -37,6 +37,9 @@ class InterruptedPublishIT {
         assertThat(said)
                 .content()
                 .contains(
-                        "Blocks served", "Waiting (", "Workers lack a part of", "publish it again");
+                        "Layers served",
+                        "Waiting (",
+                        "Workers are still missing part of",
+                        "publish it again");
     }
 }

@@ -48,7 +48,7 @@ class KeysIT extends WithPool {
         String list = pool().run("keys", "list");
         assertThat(list).doesNotContain(key);
         String row = list.lines().filter(line -> line.contains("bela")).findFirst().orElseThrow();
-        assertThat(row).contains("good");
+        assertThat(row).contains("active");
 
         pool().run("keys", "revoke", row.substring(0, row.indexOf(' ')));
 

@@ -131,11 +131,11 @@ class LeaveIT {
                             });
             awaitLeft(worker);
             assertThat(worker.output().substring(before.length()))
-                    .contains("All handed over or ended. Bye");
+                    .contains("All sessions handed over or finished. Bye");
             again.add(since(rows, rowsAgain()));
             pool().startWorker(worker.id());
         }
-        System.out.printf("rows computed again, by the stage that left: %s%n", again);
+        System.out.printf("rows recomputed, by the stage that left: %s%n", again);
         assertThat(again.subList(1, STAGES))
                 .as("every stage but the head hands over its KV cache")
                 .allSatisfy(rows -> assertThat(rows).isLessThanOrEqualTo(FEW_ROWS));
@@ -179,12 +179,12 @@ class LeaveIT {
         Node drain = pool().drain("worker-3");
         await().until(() -> !drain.alive());
         assertThat(drain.exitCode()).as(drain.output()).isZero();
-        assertThat(drain.output()).contains("It has left");
+        assertThat(drain.output()).contains("The worker has left");
         awaitLeft(worker);
         Node again = pool().drain("worker-3");
         await().until(() -> !again.alive());
         assertThat(again.exitCode()).isNotZero();
-        assertThat(again.output()).contains("No worker runs on the data folder");
+        assertThat(again.output()).contains("No worker is running with the data folder");
     }
 
     @Test
@@ -197,8 +197,8 @@ class LeaveIT {
             long began = System.nanoTime();
             impatient.signal("TERM");
             awaitLeft(impatient);
-            TimeLimit.check("at once", Duration.ofNanos(System.nanoTime() - began), AT_ONCE);
-            assertThat(impatient.output()).contains("Leaving at once");
+            TimeLimit.check("immediate exit", Duration.ofNanos(System.nanoTime() - began), AT_ONCE);
+            assertThat(impatient.output()).contains("Leaving immediately");
 
             two.node("worker-2").signal("CONT");
             two.startWorker("worker-1", "--drain-timeout", Integer.toString(SHORT_SECONDS));
@@ -281,7 +281,7 @@ class LeaveIT {
                 "left stage %d: %d pieces, longest pause after it %.1f ms%n",
                 stage, pieces, longest / 1e6);
         assertThat(text.toString()).isEqualTo(unbroken);
-        return Objects.requireNonNull(worker, "the answer was too short");
+        return Objects.requireNonNull(worker, "the completion was too short");
     }
 
     private TestPool pool() {

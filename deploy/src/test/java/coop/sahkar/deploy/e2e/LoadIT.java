@@ -90,7 +90,7 @@ class LoadIT {
             }
             after.forEach((worker, bytes) -> most.merge(worker, bytes, Math::max));
         }
-        assertThat(grows).as("every %d requests leave memory behind", REQUESTS).isFalse();
+        assertThat(grows).as("memory grows in every round of %d requests", REQUESTS).isFalse();
     }
 
     @Test

@@ -75,8 +75,8 @@ class MisfortunesIT {
 
     @Test
     void aPoolComesBackByItself() throws Exception {
-        NetworksHere.orSkip("misfortunes of an operator");
-        Path model = RealModel.orSkip("misfortunes of an operator");
+        NetworksHere.orSkip("the chaos test");
+        Path model = RealModel.orSkip("the chaos test");
         int diskKilobytes = DISK_KILOBYTES + Math.toIntExact(3 * Files.size(model) / 1024);
         try (NamespaceNetwork internet = NamespaceNetwork.create()) {
             try {
@@ -104,7 +104,7 @@ class MisfortunesIT {
             try (Diary diary = new Diary(client, question(id))) {
                 powerCut(diary);
                 misfortunes(diary, internet, model);
-                diary.happens("all is well again");
+                diary.happens("all faults are over");
                 var _ = diary.untilNextAnswer();
                 System.out.println(diary.report());
             }
@@ -131,11 +131,11 @@ class MisfortunesIT {
         for (PoolMachine machine : machines) {
             machine.boot();
         }
-        System.out.printf("the first answer came after %.1f s%n", diary.untilNextAnswer());
+        System.out.printf("the first completion came after %.1f s%n", diary.untilNextAnswer());
     }
 
     private void misfortunes(Diary diary, NamespaceNetwork internet, Path model) throws Exception {
-        System.out.printf("%d minutes of misfortunes of seed %d%n", MINUTES, SEED);
+        System.out.printf("%d minutes of faults with seed %d%n", MINUTES, SEED);
         Map<String, Blow> all = all(internet, model);
         long end = System.nanoTime() + TimeUnit.MINUTES.toNanos(MINUTES);
         while (System.nanoTime() < end) {
@@ -145,7 +145,7 @@ class MisfortunesIT {
             Undo undo = Objects.requireNonNull(all.get(name)).fall(victim);
             passes();
             undo.run();
-            diary.happens("that is over");
+            diary.happens("the fault is undone");
             passes();
         }
     }
@@ -164,7 +164,7 @@ class MisfortunesIT {
     private Map<String, Blow> all(NamespaceNetwork internet, Path model) {
         Map<String, Blow> all = new LinkedHashMap<>();
         all.put(
-                "the power of all is cut",
+                "all machines lose power",
                 _ -> {
                     for (PoolMachine machine : machines) {
                         machine.cut();
@@ -182,7 +182,7 @@ class MisfortunesIT {
                     return victim::emptyDisk;
                 });
         all.put(
-                "an address is another",
+                "an address changes",
                 victim -> {
                     victim.move();
                     return victim::moveBack;
@@ -200,7 +200,7 @@ class MisfortunesIT {
                     victim.drain();
                     return victim::startWorker;
                 });
-        all.put("the model is cut anew", _ -> cutAnew(internet, model));
+        all.put("the model is resharded", _ -> cutAnew(internet, model));
         all.put(
                 "a clock jumps",
                 victim -> {
@@ -219,7 +219,7 @@ class MisfortunesIT {
                             ProgressListener.NONE);
             return again::close;
         } catch (StoreException e) {
-            System.out.println("it can't be published now: " + e.getMessage());
+            System.out.println("cannot publish the model now: " + e.getMessage());
             return () -> {};
         }
     }

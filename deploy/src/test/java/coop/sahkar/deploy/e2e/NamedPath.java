@@ -19,7 +19,7 @@ final class NamedPath {
         String named = System.getProperty(property, System.getenv(property.replace('.', '_')));
         assumeTrue(
                 named != null,
-                "%s; name %s in the property %s, see docs/internals/hacking.md"
+                "%s; specify %s in the property %s, see docs/internals/hacking.md"
                         .formatted(what, kind, property));
         return Path.of(named);
     }

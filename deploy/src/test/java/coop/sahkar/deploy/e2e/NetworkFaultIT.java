@@ -81,7 +81,7 @@ class NetworkFaultIT {
 
     @BeforeEach
     void needsNetworks() {
-        NetworksHere.orSkip("faults of the network");
+        NetworksHere.orSkip("network faults");
     }
 
     @Test
@@ -131,7 +131,7 @@ class NetworkFaultIT {
             Answer delayed = ask(pool, _ -> ways.forEach(way -> way.setDelayMillis(DELAY_MILLIS)));
             Answer slow = ask(pool, _ -> {});
             // A busy machine can hold up a worker as long as a lost one is silent.
-            await("an answer without a repair")
+            await("a completion without a repair")
                     .until(() -> {
                         long before = repairs(pool);
                         assertThat(ask(pool, _ -> {}).text()).isEqualTo(unbroken);
@@ -139,7 +139,7 @@ class NetworkFaultIT {
                     });
 
             System.out.printf(
-                    "delay of %d ms each way: longest pause %d ms, then a trip in %d ms%n",
+                    "delay of %d ms each way: longest pause %d ms, then a round trip of %d ms%n",
                     DELAY_MILLIS, delayed.pauseMillis(), slow.perTripMillis());
             assertThat(delayed.text()).isEqualTo(unbroken);
             assertThat(slow.text()).isEqualTo(unbroken);
@@ -199,13 +199,13 @@ class NetworkFaultIT {
                 long began = System.nanoTime();
                 Answer next = ask(pool, _ -> {});
                 Duration took = Duration.ofNanos(System.nanoTime() - began);
-                String name = what + ", answer " + i + " after it";
+                String name = what + ", request " + i + " after it";
                 repairs = report(name, next, began, 0);
                 assertWhole(name, next);
                 TimeLimit.check(name, took, PAUSE_BOUND);
             }
             internet.heal();
-            assertThat(repairs).as("%s: the last keeps away", what).isZero();
+            assertThat(repairs).as("%s: the last request avoids the fault", what).isZero();
         }
 
         /** Several readers at once. */
@@ -222,11 +222,11 @@ class NetworkFaultIT {
                 }
                 internet.heal();
                 report(
-                        "cable of stage 1, %d readers".formatted(OTHER_READERS + 1),
+                        "cable of stage 1, %d clients".formatted(OTHER_READERS + 1),
                         struck,
                         struck.struckNanos(),
                         0);
-                assertWhole("cable among many", struck);
+                assertWhole("cable with concurrent clients", struck);
             }
         }
 
@@ -299,7 +299,7 @@ class NetworkFaultIT {
                 }
             }
             System.out.printf(
-                    "%s: pause %d ms%s (calm after %d ms)%n",
+                    "%s: pause %d ms%s (healthy after %d ms)%n",
                     what, answer.pauseMillis(), found, calmMillis);
             return count;
         }

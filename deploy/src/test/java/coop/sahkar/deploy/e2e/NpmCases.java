@@ -35,7 +35,7 @@ final class NpmCases {
                             shows,
                             () -> assertThat(told.get("error").asString("")).isEmpty()));
         }
-        assertThat(cases).as("what clients from npm told").isNotEmpty();
+        assertThat(cases).as("results of the npm clients").isNotEmpty();
         return cases;
     }
 }

@@ -17,8 +17,8 @@ class OutsideChecksIT extends WithPool {
                 NamedPath.orSkip(
                         "sahkar.test.checks",
                         "a Python script that takes the pool's address",
-                        "the API, by checks from elsewhere");
-        Path said = scratch.resolve("said");
+                        "the API, with external checks");
+        Path said = scratch.resolve("output.txt");
         Process run =
                 new ProcessBuilder("python3", script.toString(), "http://" + pool().address())
                         .redirectErrorStream(true)

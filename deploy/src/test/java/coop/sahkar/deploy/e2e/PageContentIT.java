@@ -129,7 +129,7 @@ class PageContentIT extends InBrowser {
                     .isEqualTo(List.of("rtl", "rtl", "ltr"));
             assertThat(amal.answer().locator("td[align=right]").textContent()).isEqualTo("د");
             assertThat(amal.answer().locator("ol[start='3']").count())
-                    .as("lists that go on after something else")
+                    .as("lists that resume their numbering")
                     .isEqualTo(1);
             amal.assertFine();
         }
@@ -180,8 +180,8 @@ class PageContentIT extends InBrowser {
             assertThat(page.locator(".machines tbody").textContent()).contains(name);
             assertThat(page.locator("#content img").count()).isZero();
             assertThat(page.locator(".card .strip").textContent())
-                    .as("numbers as the coordinator's own sentences have them")
-                    .contains("blocks 0 to 3");
+                    .as("layers are numbered as in the coordinator's messages")
+                    .contains("layers 0 to 3");
             hari.assertFine();
             hari.picture("long-name");
         }
@@ -351,7 +351,7 @@ class PageContentIT extends InBrowser {
             page.getByText("number 120").waitFor();
             assertThat(messages.count()).isEqualTo(80);
             page.pdf();
-            assertThat(messages.count()).as("on paper").isEqualTo(200);
+            assertThat(messages.count()).as("when printed").isEqualTo(200);
             fumi.assertFine();
         }
     }

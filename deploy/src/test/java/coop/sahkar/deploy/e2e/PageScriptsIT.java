@@ -21,7 +21,7 @@ class PageScriptsIT {
     void typesFitAndNothingIsUntidy() throws Exception {
         Assumptions.assumeTrue(
                 TOOLS.installed(
-                        List.of("tsconfig.json", "biome.json"), "the look at the pages' scripts"));
+                        List.of("tsconfig.json", "biome.json"), "the checks of the page scripts"));
         Path copies = TOOLS.place().resolve("page");
         Folders.delete(copies);
         Files.createDirectories(copies);

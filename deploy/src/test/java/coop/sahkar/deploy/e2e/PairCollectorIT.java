@@ -71,7 +71,7 @@ class PairCollectorIT {
         assertThat(anew.text()).isEqualTo(turn.text());
         assertThat(anew.cachedTokens()).isZero();
         System.out.printf(
-                "second turn of %d tokens: %.1f ms, %.1f ms anew%n",
+                "second turn of %d tokens: %.1f ms, %.1f ms uncached%n",
                 turn.promptTokens(), turn.firstTokenMillis(), anew.firstTokenMillis());
     }
 

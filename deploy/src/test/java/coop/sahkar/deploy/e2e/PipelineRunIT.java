@@ -139,9 +139,9 @@ class PipelineRunIT {
                 Answer answer = ask(stream -> cutIfUsed(network, stream, struck));
                 assertThat(answer.text()).isEqualTo(unbroken.text());
             }
-            assertThat(struck.get()).as("an answer went through the private network").isPositive();
+            assertThat(struck.get()).as("a generation used the private network").isPositive();
             System.out.printf(
-                    "cable pulled: the answer was whole %d ms later%n",
+                    "cable pulled: the generation finished %d ms later%n",
                     (System.nanoTime() - struck.get()) / 1_000_000);
         }
     }

@@ -86,7 +86,7 @@ abstract class Pool implements AutoCloseable {
     void withdraw(String name) throws Exception {
         run("policy", "set", "pool.withdrawal_notice_seconds=0");
         run("models", "withdraw", name);
-        await(name + " to go")
+        await(name + " to be withdrawn")
                 .until(() -> client.models().stream().noneMatch(known -> known.id().equals(name)));
     }
 
@@ -192,7 +192,7 @@ abstract class Pool implements AutoCloseable {
 
     /** Waits until so many workers serve a part each, and nobody a spare beside it any more. */
     void awaitOnePartEach(int workers) {
-        await("a part for each of " + workers)
+        await("one shard per worker; workers: " + workers)
                 .until(() -> {
                     List<String> chain = chain();
                     return chain.size() == workers && chain.stream().distinct().count() == workers;
@@ -201,13 +201,13 @@ abstract class Pool implements AutoCloseable {
 
     /** Waits until the model is whole, and each of its parts with two of so many workers. */
     void awaitTwoHolders(int workers) {
-        await("two holders of each part")
+        await("two replicas of each shard")
                 .until(() -> present() == workers && ready() && chain().size() == 2 * parts);
     }
 
     /** Waits until any worker can be lost: each block of the model is served by two. */
     void awaitSpares() {
-        await("a spare for every block").until(() -> ready() && Serving.twice(status(), model));
+        await("a spare for every layer").until(() -> ready() && Serving.twice(status(), model));
     }
 
     /** Every shard as its worker last reported it. */

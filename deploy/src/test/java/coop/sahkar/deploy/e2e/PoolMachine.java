@@ -188,7 +188,7 @@ final class PoolMachine implements AutoCloseable {
             cut();
             disk.close();
         } catch (IOException e) {
-            System.err.println("a disk is left behind: " + e.getMessage());
+            System.err.println("could not unmount a test disk: " + e.getMessage());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -54,7 +54,7 @@ class PrivacyIT {
             secrets.add(key);
             asks(pool, key);
             revokes(pool, key);
-            assertThat(pool.logs()).as("said everything").contains("DEBUG");
+            assertThat(pool.logs()).as("debug logging is on").contains("DEBUG");
         }
         nothingIsKept();
     }
@@ -96,7 +96,7 @@ class PrivacyIT {
 
     private void revokes(TestPool pool, String key) throws Exception {
         String list = pool.run("keys", "list");
-        assertThat(list).contains("asha", "good").doesNotContain(key);
+        assertThat(list).contains("asha", "active").doesNotContain(key);
         String id =
                 list.lines()
                         .filter(line -> line.contains("asha"))

@@ -100,7 +100,7 @@ final class PrivateNetwork implements AutoCloseable {
         try {
             NetworkCommand.run("ip", "netns", "del", name);
         } catch (IOException e) {
-            System.err.println("a network is left behind: " + e.getMessage());
+            System.err.println("could not remove a test network: " + e.getMessage());
         }
     }
 }

@@ -59,10 +59,10 @@ class PublishPageIT {
 
                 hub.release();
                 publish(page, hub.model());
-                Locator served = page.getByText("It answers now.");
+                Locator served = page.getByText("The model is ready.");
                 served.waitFor();
                 publish(page, "/etc/hostname");
-                page.getByText("/etc/hostname is no GGUF file").waitFor();
+                page.getByText("/etc/hostname is not a GGUF file").waitFor();
                 assertThat(page.locator("datalist option").getAttribute("value"))
                         .isEqualTo(small.toString());
                 publish(page, small.toString());

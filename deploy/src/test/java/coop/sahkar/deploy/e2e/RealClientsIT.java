@@ -66,7 +66,7 @@ class RealClientsIT extends WithPool {
                 tests,
                 Stream.of(
                         dynamicTest(
-                                "docs/clients.md says so",
+                                "docs/clients.md is up to date",
                                 () -> {
                                     assumeTrue(done.size() == cases.size(), "some clients failed");
                                     compare(table);
@@ -78,7 +78,9 @@ class RealClientsIT extends WithPool {
             table.write();
         }
         assertThat(table.stands())
-                .as("the table in %s is this run's; -Dsahkar.clients.update=true writes it", PAGE)
+                .as(
+                        "the table in %s matches this run; -Dsahkar.clients.update=true regenerates it",
+                        PAGE)
                 .isTrue();
     }
 }

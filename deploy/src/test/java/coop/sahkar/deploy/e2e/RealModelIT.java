@@ -71,7 +71,7 @@ class RealModelIT {
 
     @BeforeAll
     void start() throws Exception {
-        file = RealModel.orSkip("answers of a real model");
+        file = RealModel.orSkip("completions of a real model");
         pool = TestPool.serving(scratch, file, STAGES, STAGES);
     }
 
@@ -112,7 +112,7 @@ class RealModelIT {
     @Test
     void whoReadsInABrowserSeesTheRingMendAndTheTextGoOn() throws Exception {
         try (WholeModel whole = new WholeModel(file, scratch)) {
-            assumeTrue(whole.chats(), "the model only goes on with texts");
+            assumeTrue(whole.chats(), "the model has no chat template");
         }
         try (Chromium chromium = Chromium.start();
                 Visitor asha = chromium.visitor(pool, 1000, 640, ColorScheme.LIGHT)) {
@@ -131,7 +131,7 @@ class RealModelIT {
             awaitMoreThan(page, page.locator(ANSWER).textContent().length());
             page.locator(".composer").getByText("Stop").click();
 
-            assertThat(asha.answer().textContent()).contains("was lost in mid-answer");
+            assertThat(asha.answer().textContent()).contains("was lost during the answer");
             asha.picture("real-chat");
             asha.assertFine();
 
@@ -174,7 +174,7 @@ class RealModelIT {
                     pool.node(route.get(route.size() / 2).workerId()).kill();
                 }
             }
-            assertThat(due).as("the answer is long enough").isFalse();
+            assertThat(due).as("the completion is long enough").isFalse();
             assertThat(positions)
                     .as("no token twice, none left out")
                     .isEqualTo(

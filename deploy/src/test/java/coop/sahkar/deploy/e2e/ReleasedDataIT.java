@@ -151,7 +151,9 @@ class ReleasedDataIT {
             assertStateIsIntact(fixture, pool.address());
             pool.startWorker("w-one", "--owner", "asha");
             pool.awaitServed(MODEL);
-            assertThat(Files.getLastModifiedTime(shard)).as("not fetched anew").isEqualTo(written);
+            assertThat(Files.getLastModifiedTime(shard))
+                    .as("not downloaded again")
+                    .isEqualTo(written);
             assertThat(pool.status().getModelsList())
                     .singleElement()
                     .satisfies(model -> assertThat(model.getBlockCount()).isEqualTo(6));

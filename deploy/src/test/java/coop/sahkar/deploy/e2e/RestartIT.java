@@ -75,7 +75,7 @@ class RestartIT {
             pool().node("worker-" + i).kill();
         }
         await().until(() -> pool().present() == 0);
-        assertThat(pool().fails("doctor")).contains("now   Nobody serves blocks");
+        assertThat(pool().fails("doctor")).contains("now   No worker serves layers");
         String usual = System.getenv().getOrDefault("SAHKAR_JAVA_OPTS", "");
         pool().withWorkers(
                         TestPool.ONE_PART,

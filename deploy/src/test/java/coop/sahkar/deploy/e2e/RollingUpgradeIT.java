@@ -119,7 +119,7 @@ class RollingUpgradeIT {
         private static void end(@Nullable Node node) throws Exception {
             if (node != null) {
                 node.signal("TERM");
-                await(node.id() + " to end").until(() -> !node.alive());
+                await(node.id() + " to exit").until(() -> !node.alive());
             }
         }
 
@@ -146,7 +146,7 @@ class RollingUpgradeIT {
                         NamedPath.orSkip(
                                 "sahkar.test.released",
                                 "the distribution that deploy/src/test/released/build.sh makes",
-                                "the upgrade of a pool that answers"));
+                                "the rolling upgrade of a serving pool"));
         begin(released);
         int level = machines.getFirst().group().getLevel();
         assertThat(level).isLessThan(FeatureLevel.SUPPORTED);
@@ -166,13 +166,13 @@ class RollingUpgradeIT {
                     var _ = diary.untilNextAnswer();
                 }
                 System.out.println(diary.report());
-                assertThat(diary.failed()).as("questions without an answer").isZero();
+                assertThat(diary.failed()).as("failed requests").isZero();
                 assertThat(diary.heard()).as("answers").hasSize(1);
             }
             assertThat(run("policy").lines()).containsAll(policy);
             opens(key, model);
         }
-        await("what all know now")
+        await("the current feature level")
                 .until(() -> machines.getFirst().group().getLevel() == FeatureLevel.SUPPORTED);
     }
 

@@ -103,7 +103,9 @@ class RoutingIT {
         System.out.printf(
                 "%d of %d answered, %d refused%n", texts.size(), REQUESTS, refusals.size());
         assertThat(texts.size() + refusals.size()).isEqualTo(REQUESTS);
-        assertThat(texts).as("as many as there is room for").hasSizeGreaterThanOrEqualTo(32);
+        assertThat(texts)
+                .as("as many as the workers have capacity for")
+                .hasSizeGreaterThanOrEqualTo(32);
         assertThat(texts).allSatisfy(text -> assertThat(text).isNotBlank());
         assertThat(refusals)
                 .isNotEmpty()

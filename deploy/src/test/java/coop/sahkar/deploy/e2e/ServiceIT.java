@@ -51,7 +51,7 @@ class ServiceIT {
             install.addAll(List.of("--threads", "1", "--data", scratch.resolve("a b").toString()));
             install.addAll(List.of("--drain-timeout", "90"));
             assertThat(machine.sahkar(0, install.toArray(String[]::new)))
-                    .contains("The worker runs now");
+                    .contains("The worker is running");
             assertThat(machine.unit()).contains("TimeoutStopSec=150");
             pool.awaitPresent(1);
 
@@ -59,12 +59,12 @@ class ServiceIT {
             ProcessHandle.of(first).orElseThrow().destroyForcibly();
             await("the worker to start again")
                     .until(() -> machine.mainPid() > 0 && machine.mainPid() != first);
-            await("it to be back").until(() -> pool.present() == 1);
+            await("the worker to reconnect").until(() -> pool.present() == 1);
             assertThat(machine.sahkar(0, "service", "--user", "show", "worker"))
                     .contains("active (running)");
 
             assertThat(machine.sahkar(0, "service", "--user", "remove", "worker"))
-                    .contains("no service any more");
+                    .contains("The worker service was removed");
             assertThat(pool.present()).isZero();
         }
     }

@@ -53,7 +53,7 @@ class TerminalIT {
         try (Typed demo = new Typed()) {
             demo.awaitPrompt(1);
             demo.press(CTRL_C);
-            demo.awaitText("Ctrl-C once more leaves");
+            demo.awaitText("Press Ctrl-C again or Ctrl-D to exit");
             demo.awaitPrompt(2);
             demo.type("/model nobody\r");
             demo.awaitText("There is no model nobody");

@@ -213,7 +213,7 @@ final class TestPool extends Pool {
     void checkNodes() {
         for (Node node : nodes.values()) {
             if (!node.alive()) {
-                Assertions.fail(node.id() + " ended by itself:\n" + node.output());
+                Assertions.fail(node.id() + " exited unexpectedly:\n" + node.output());
             }
         }
     }

@@ -16,7 +16,7 @@ final class TimeLimit {
             assertThat(took).as(what).isLessThan(most);
         } else if (took.compareTo(most) > 0) {
             System.out.printf(
-                    "%s: %d ms, on a quiet machine %d at most%n",
+                    "%s: %d ms; the limit on an idle machine is %d ms%n",
                     what, took.toMillis(), most.toMillis());
         }
     }

@@ -105,7 +105,7 @@ final class Visitor implements AutoCloseable {
     void assertFine() throws IOException {
         assertThat(faults).as("at " + page.url()).isEmpty();
         assertThat(page.evaluate("document.documentElement.scrollWidth - innerWidth"))
-                .as("pixels that hang over at " + page.url())
+                .as("pixels of horizontal overflow at " + page.url())
                 .isEqualTo(0);
         try (InputStream script =
                 Objects.requireNonNull(Visitor.class.getResourceAsStream("/axe.min.js"))) {

@@ -31,7 +31,7 @@ class VoteIT extends WithPool {
         assertThat(pool().fails("policy", "set", PRICE + "=5"))
                 .contains("the members of this pool decide");
         assertThat(pool().fails("vote", "propose", "--why", "cheaper", PRICE + "=5"))
-                .contains("each with a key of their own");
+                .contains("each with their own key");
 
         String id =
                 pool().run(

@@ -202,7 +202,7 @@ final class WholeModel implements AutoCloseable {
         var turns = List.of(new ChatTurn("user", question));
         if (!(template.render(turns, true, LocalDateTime.MIN)
                 instanceof ChatTemplate.Rendered(String text, boolean startsWithBos, _))) {
-            throw new IllegalStateException("the chat template does not take " + question);
+            throw new IllegalStateException("the chat template rejects " + question);
         }
         return vocabulary.tokenize(text, !startsWithBos, true);
     }

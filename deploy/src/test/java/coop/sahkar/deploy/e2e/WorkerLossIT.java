@@ -67,7 +67,7 @@ class WorkerLossIT {
         Outcome outcome = generate(_ -> victim, worker -> pool().node(worker).kill());
 
         report("killed the head without a spare", outcome);
-        TimeLimit.check("to the error", outcome.took(), ERROR_BOUND);
+        TimeLimit.check("time to the error", outcome.took(), ERROR_BOUND);
         assertThat(outcome.failure())
                 .isInstanceOf(InferenceException.Lost.class)
                 .hasMessageContaining(victim);
@@ -84,8 +84,8 @@ class WorkerLossIT {
         serve(TestPool.start(scratch));
         for (int stage = 1; stage < 3; stage++) {
             Outcome outcome = generateAndStrike(stage, this::restart);
-            report("killed stage " + stage + " and started it again", outcome);
-            TimeLimit.check("to the end", outcome.took(), ERROR_BOUND);
+            report("killed stage " + stage + " and restarted it", outcome);
+            TimeLimit.check("time to completion", outcome.took(), ERROR_BOUND);
             if (outcome.failure() == null) {
                 assertWhole(outcome);
             } else {
@@ -186,7 +186,9 @@ class WorkerLossIT {
         } catch (InferenceException e) {
             failure = e;
         }
-        assertThat(positions).as("no token twice, none left out").isEqualTo(consecutive(positions));
+        assertThat(positions)
+                .as("no duplicate or missing tokens")
+                .isEqualTo(consecutive(positions));
         return new Outcome(
                 text.toString(),
                 positions.size(),

@@ -39,7 +39,9 @@ class LinearizabilityTest {
         Operation write = op(new Write("1"), 1, 2);
         assertThat(check(write, op(new Read("1"), 3, 4))).isEqualTo(Verdict.YES);
         assertThat(check(write, op(new Read("0"), 3, 4))).isEqualTo(Verdict.NO);
-        assertThat(check(write, op(new Read("0"), 2, 4))).as("at once").isEqualTo(Verdict.YES);
+        assertThat(check(write, op(new Read("0"), 2, 4)))
+                .as("concurrent with the write")
+                .isEqualTo(Verdict.YES);
     }
 
     @Test
@@ -76,7 +78,7 @@ class LinearizabilityTest {
                 .as("before it was called")
                 .isEqualTo(Verdict.NO);
         assertThat(check(op(new Swap("0", "1"), 1, NEVER), other, seesOther, seesLost))
-                .as("a swap needs what it expects")
+                .as("a swap requires its expected value")
                 .isEqualTo(Verdict.NO);
         assertThat(
                         check(

@@ -86,12 +86,12 @@ class DivergenceJudgeTest {
         assertThatThrownBy(() ->
                         DivergenceJudge.judge("a b", "a x", List.of(new TokenMargin(1, SURE))))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("tokens of 1 bytes for an answer of 3");
+                .hasMessage("tokens cover 1 bytes, but the completion has 3");
     }
 
     @Test
     void theVerdictIsAClause() {
         assertThat(new Verdict.Diverged(57, 0.011).describe())
-                .isEqualTo("went on in other words at token 57, where two were even to 0.01");
+                .isEqualTo("diverged at token 57, a near tie with a logit gap of 0.01");
     }
 }

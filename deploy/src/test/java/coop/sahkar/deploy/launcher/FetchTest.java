@@ -85,7 +85,8 @@ class FetchTest extends BareMachine {
 
     @Test
     void whoIsKilledLeavesWhatTheNextOneGoesOnFrom() throws Exception {
-        assumeTrue(installed("flock").isPresent(), "downloads go on next time, without flock");
+        assumeTrue(
+                installed("flock").isPresent(), "resuming a download in the next run needs flock");
         site.hold = new CountDownLatch(1);
         Running first =
                 start(List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk"), "first");
@@ -106,7 +107,9 @@ class FetchTest extends BareMachine {
 
     @Test
     void twoTerminalsFetchOnce() throws Exception {
-        assumeTrue(installed("flock").isPresent(), "two terminals at once, without flock");
+        assumeTrue(
+                installed("flock").isPresent(),
+                "concurrent downloads from two terminals need flock");
         site.hold = new CountDownLatch(1);
         List<String> command = List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk");
         Running first = start(command, "first");
@@ -163,7 +166,7 @@ class FetchTest extends BareMachine {
                 exec "$0/../../../../mvnw" clean install
                 """;
         Optional<Path> unshare = installed("unshare");
-        assumeTrue(unshare.isPresent(), "a machine without Java, which takes unshare");
+        assumeTrue(unshare.isPresent(), "hiding the installed JDK needs unshare");
         List<String> command =
                 List.of(
                         unshare.orElseThrow().toString(),
@@ -177,7 +180,7 @@ class FetchTest extends BareMachine {
 
         assumeTrue(
                 run.exitCode() != 99 && !run.err().startsWith("unshare:"),
-                () -> "a machine without Java; it cannot be hidden here: " + run);
+                () -> "the installed JDK cannot be hidden here: " + run);
         assertThat(run.exitCode()).as(run.err()).isZero();
         assertThat(run.out()).isEqualTo("clean install with " + cache.resolve("jdk").resolve(JDK));
         assertThat(run.err()).contains("there is no Maven here: fetching Apache Maven 3.");

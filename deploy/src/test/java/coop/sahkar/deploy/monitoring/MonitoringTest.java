@@ -74,7 +74,7 @@ class MonitoringTest {
             labels.addAll(shown.getOrDefault(selector.metric(), Set.of()));
             known.addAll(labels);
             if (!shown.containsKey(selector.metric())) {
-                faults.add("nobody shows " + selector.metric());
+                faults.add("no node exports " + selector.metric());
             } else if (!labels.containsAll(selector.labels().keySet())) {
                 faults.add(selector + " has only the labels " + labels);
             }
@@ -82,7 +82,7 @@ class MonitoringTest {
         Set<String> named = new TreeSet<>(read.grouping());
         IN_TEXT.matcher(texts).results().forEach(label -> named.add(label.group(1)));
         named.removeAll(known);
-        named.forEach(label -> faults.add("nothing in " + expression + " has a label " + label));
+        named.forEach(label -> faults.add("no metric in " + expression + " has a label " + label));
         return faults;
     }
 

@@ -261,7 +261,7 @@ class ArchitectureTest {
                 .resideInAnyPackage(TIMED)
                 .and(
                         describe(
-                                "are no exception",
+                                "are not exempt",
                                 type -> !MAY_CHOOSE_THE_SYSTEM_CLOCK.contains(outermost(type))))
                 .should()
                 .accessTargetWhere(accessTo(SYSTEM_CLOCK_FACTORY))

@@ -93,7 +93,7 @@ public final class CertificateAuthority {
         byte[] text = PrivateFiles.read(file);
         List<X509Certificate> certificates = Pem.certificates(text);
         if (certificates.size() != 1) {
-            throw new CertificateException(file + " does not hold one authority's certificate");
+            throw new CertificateException(file + " does not contain exactly one CA certificate");
         }
         X500Principal name = certificates.get(0).getSubjectX500Principal();
         String coop = name.getName(X500Principal.RFC2253).replaceAll(".*,O=", "");
@@ -103,7 +103,7 @@ public final class CertificateAuthority {
     /** Saves the key and certificate to a file, which must not exist. */
     public void write(Path file) throws IOException, GeneralSecurityException {
         if (Files.exists(file)) {
-            throw new IOException(file + " is there already");
+            throw new IOException(file + " already exists");
         }
         String text = Pem.encode(key) + Pem.encode(certificate);
         PrivateFiles.write(file, text.getBytes(StandardCharsets.US_ASCII));

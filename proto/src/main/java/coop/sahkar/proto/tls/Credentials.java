@@ -64,7 +64,7 @@ public record Credentials(
         List<X509Certificate> chain = Pem.certificates(text);
         if (chain.size() != 2) {
             throw new GeneralSecurityException(
-                    "it does not hold a certificate and its authority's");
+                    "it does not contain a node certificate and a CA certificate");
         }
         return of(Pem.key(text, "EC"), chain.get(0), chain.get(chain.size() - 1));
     }

@@ -43,7 +43,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
             return new JoinToken(
                     coordinators, PinnedTrustManager.fingerprint(authority), secret, role);
         } catch (GeneralSecurityException e) {
-            throw new IllegalStateException("a certificate without bytes", e);
+            throw new IllegalStateException("the CA certificate cannot be encoded", e);
         }
     }
 
@@ -56,7 +56,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
         String line = text.strip();
         if (!line.startsWith(PREFIX) || line.length() > MAX_CHARS) {
             throw new IllegalArgumentException(
-                    "that is no token to join with; one begins with " + PREFIX);
+                    "that is not a join token; a join token begins with " + PREFIX);
         }
         try {
             JoinTokenContent content =
@@ -68,7 +68,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
                     || coordinators.isEmpty()
                     || coordinators.size() > MAX_COORDINATORS
                     || coordinators.stream().anyMatch(c -> c.length() > Limits.MAX_ENDPOINT)) {
-                throw new IllegalArgumentException("the token to join with is not whole");
+                throw new IllegalArgumentException("the join token is incomplete");
             }
             return new JoinToken(
                     coordinators,
@@ -76,7 +76,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
                     content.getSecret().toByteArray(),
                     Role.fromWire(content.getRole()));
         } catch (InvalidProtocolBufferException e) {
-            throw new IllegalArgumentException("the token to join with is garbled", e);
+            throw new IllegalArgumentException("the join token is malformed", e);
         }
     }
 
@@ -107,7 +107,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
         try {
             return MessageDigest.getInstance("SHA-256").digest(secret);
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java has SHA-256", e);
+            throw new IllegalStateException("SHA-256 is unavailable in this JVM", e);
         }
     }
 

@@ -113,7 +113,7 @@ public final class Joining {
                             SslProvider.JDK)
                     .build();
         } catch (SSLException e) {
-            throw new IdentityException("this Java does not speak " + NodeTls.PROTOCOL, e);
+            throw new IdentityException("this JVM does not support " + NodeTls.PROTOCOL, e);
         }
     }
 
@@ -145,13 +145,14 @@ public final class Joining {
             CertificateReply reply = tryCoordinators(coordinators, channelFactory, request);
             Credentials credentials = readReply(reply, tlsKey);
             if (credentials.name().role() != role || !credentials.name().id().equals(id)) {
-                throw new IdentityException("the coordinator made a certificate for another node");
+                throw new IdentityException(
+                        "the coordinator issued a certificate for another node");
             }
             folder.keep(credentials, reply.getCoordinatorsList());
             return credentials;
         } catch (GeneralSecurityException e) {
             throw new IdentityException(
-                    "the coordinator's answer cannot be used: " + e.getMessage(), e);
+                    "the coordinator's response is invalid: " + e.getMessage(), e);
         }
     }
 
@@ -204,7 +205,7 @@ public final class Joining {
             }
         }
         throw new IdentityException(
-                "no coordinator gives a certificate (%s): see that one runs there, and that this machine reaches it"
+                "no coordinator issued a certificate (%s): check that one is running there and is reachable from this machine"
                         .formatted(lastError));
     }
 

@@ -47,7 +47,7 @@ public final class NodeKey {
             PublicKey checked = publicKey(open);
             return new NodeKey(Pem.key(text, ALGORITHM), checked.getEncoded());
         } catch (IllegalArgumentException e) {
-            throw new GeneralSecurityException(file + " is no key file", e);
+            throw new GeneralSecurityException(file + " is not a key file", e);
         }
     }
 

@@ -38,7 +38,7 @@ public record NodeName(String coop, Role role, String id, long enrolment) {
     public NodeName {
         if (!COOP.matcher(coop).matches()) {
             throw new IllegalArgumentException(
-                    "a co-operative's name has 1 to 32 small letters, digits and hyphens");
+                    "a co-operative's name has 1 to 32 lower-case letters, digits and hyphens");
         }
         if (!ID.matcher(id).matches()) {
             throw new IllegalArgumentException(

@@ -84,7 +84,7 @@ public final class NodeTls {
                             SslProvider.JDK)
                     .build();
         } catch (SSLException e) {
-            throw new IllegalStateException("every Java speaks " + PROTOCOL, e);
+            throw new IllegalStateException("this JVM does not support " + PROTOCOL, e);
         }
     }
 
@@ -103,7 +103,7 @@ public final class NodeTls {
                     .setSessionTimeout(1); // resumed sessions skip the certificate check
             return context;
         } catch (SSLException e) {
-            throw new IllegalStateException("every Java speaks " + PROTOCOL, e);
+            throw new IllegalStateException("this JVM does not support " + PROTOCOL, e);
         }
     }
 

@@ -90,7 +90,7 @@ public final class PeerGate implements ServerInterceptor {
     private @Nullable Status authorize(@Nullable NodeName peer, PeerRule rule) {
         if (peer == null) {
             return Status.UNAUTHENTICATED.withDescription(
-                    "this takes a certificate of the co-operative: join it with a token first");
+                    "this call takes a certificate of the co-operative: join it with a token first");
         }
         if (tls.revocations().revoked(peer)) {
             return Status.UNAUTHENTICATED.withDescription(

@@ -38,7 +38,7 @@ final class PeerTrustManager extends ChainOnlyTrustManager {
 
     private void check(X509Certificate[] chain) throws CertificateException {
         if (chain.length == 0) {
-            throw new CertificateException("no certificate was shown");
+            throw new CertificateException("the peer presented no certificate");
         }
         X509Certificate leaf = chain[0];
         try {
@@ -52,12 +52,14 @@ final class PeerTrustManager extends ChainOnlyTrustManager {
                             parameters);
         } catch (GeneralSecurityException e) {
             throw new CertificateException(
-                    "the certificate is not one of this co-operative that is in time: "
+                    "the certificate is not from this co-operative's CA, or is outside its validity period: "
                             + e.getMessage(),
                     e);
         }
         NodeName name =
-                NodeName.of(leaf).orElseThrow(() -> new CertificateException("it names no node"));
+                NodeName.of(leaf)
+                        .orElseThrow(
+                                () -> new CertificateException("the certificate names no node"));
         if (!rule.allows(name)) {
             throw new CertificateException("a %s was expected there, not %s".formatted(rule, name));
         }

@@ -55,7 +55,7 @@ final class Pem {
     static PrivateKey key(byte[] text, String algorithm) throws GeneralSecurityException {
         List<byte[]> keys = decodeBlocks(text, "PRIVATE KEY");
         if (keys.isEmpty()) {
-            throw new GeneralSecurityException("there is no private key");
+            throw new GeneralSecurityException("the file contains no private key");
         }
         return KeyFactory.getInstance(algorithm)
                 .generatePrivate(new PKCS8EncodedKeySpec(keys.get(0)));
@@ -70,7 +70,7 @@ final class Pem {
                 try {
                     found.add(Base64.getMimeDecoder().decode(matcher.group(2)));
                 } catch (IllegalArgumentException e) {
-                    throw new CertificateException("a block of it is garbled", e);
+                    throw new CertificateException("a PEM block is malformed", e);
                 }
             }
         }

@@ -28,7 +28,7 @@ final class PinnedTrustManager extends ChainOnlyTrustManager {
         try {
             if (chain.length < 2 || !MessageDigest.isEqual(fingerprint, fingerprint(authority))) {
                 throw new CertificateException(
-                        "who answers there is not of the co-operative that the token is for");
+                        "the server is not of the co-operative that the token is for");
             }
         } catch (GeneralSecurityException e) {
             throw new CertificateException(e);
@@ -40,7 +40,7 @@ final class PinnedTrustManager extends ChainOnlyTrustManager {
     @Override
     public void checkClientTrusted(X509Certificate[] chain, String type)
             throws CertificateException {
-        throw new CertificateException("nobody is served with a token");
+        throw new CertificateException("a join token cannot authenticate clients");
     }
 
     @Override

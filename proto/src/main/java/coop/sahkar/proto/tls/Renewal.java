@@ -64,7 +64,10 @@ public final class Renewal implements AutoCloseable {
                 tls.renew(source.renewed(tls.credentials()));
                 LOG.info("The certificate of {} was renewed", tls.self());
             } catch (IdentityException e) {
-                LOG.warn("The certificate of {} is not renewed: {}", tls.self(), e.getMessage());
+                LOG.warn(
+                        "The certificate of {} could not be renewed: {}",
+                        tls.self(),
+                        e.getMessage());
             }
         }
         long remainingMillis = tls.credentials().renewAtMillis() - unixMillis.getAsLong();

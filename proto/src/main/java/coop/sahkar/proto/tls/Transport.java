@@ -49,7 +49,7 @@ public final class Transport {
             }
             return new Transport(null, rule -> trusting(found.get(0), rule));
         } catch (CertificateException e) {
-            throw new IOException(certificate + " is no certificate: " + e.getMessage(), e);
+            throw new IOException(certificate + " is not a certificate: " + e.getMessage(), e);
         }
     }
 
@@ -67,7 +67,7 @@ public final class Transport {
                             SslProvider.JDK)
                     .build();
         } catch (SSLException e) {
-            throw new IllegalStateException("every Java speaks " + NodeTls.PROTOCOL, e);
+            throw new IllegalStateException("this JVM does not support " + NodeTls.PROTOCOL, e);
         }
     }
 

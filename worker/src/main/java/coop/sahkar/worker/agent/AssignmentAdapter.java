@@ -23,7 +23,7 @@ final class AssignmentAdapter {
     static DesiredState read(Assignment wire) {
         if (wire.getShardsCount() > Limits.MAX_ASSIGNED_SHARDS) {
             throw new IllegalArgumentException(
-                    "an assignment of %d shards; at most %d are taken"
+                    "an assignment of %d shards; at most %d are allowed"
                             .formatted(wire.getShardsCount(), Limits.MAX_ASSIGNED_SHARDS));
         }
         List<DesiredShard> shards = new ArrayList<>();

@@ -13,7 +13,8 @@ public record Backoff(long firstMillis, long maxMillis) {
 
     public Backoff {
         if (firstMillis < 1 || maxMillis < firstMillis) {
-            throw new IllegalArgumentException("not a backoff: " + firstMillis + ", " + maxMillis);
+            throw new IllegalArgumentException(
+                    "invalid backoff range: " + firstMillis + ", " + maxMillis);
         }
     }
 

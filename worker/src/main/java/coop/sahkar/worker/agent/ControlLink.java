@@ -206,7 +206,7 @@ final class ControlLink {
             send(WorkerMessage.newBuilder().setHello(hello).build());
             timer =
                     executor.schedule(
-                            () -> abandon("it has not answered"),
+                            () -> abandon("it has not answered in time"),
                             time.stretch(WELCOME_TIMEOUT_MILLIS),
                             TimeUnit.MILLISECONDS);
         }
@@ -231,7 +231,7 @@ final class ControlLink {
         public void onError(Throwable failure) {
             String reason = SpokenStatus.of(Status.fromThrowable(failure));
             onStreamEnded(
-                    "the coordinator is not reached (" + reason + ")",
+                    "the coordinator was not reached (" + reason + ")",
                     TlsFailures.isCertificateRejection(failure)
                             ? DetachCause.CERTIFICATE_REJECTED
                             : DetachCause.CONNECTION_LOST);

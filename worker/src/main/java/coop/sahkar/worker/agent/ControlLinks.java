@@ -150,7 +150,7 @@ final class ControlLinks implements AutoCloseable {
         for (String address : List.copyOf(links.keySet())) {
             ControlLink link = links.get(address);
             if (link != null && !wanted.contains(address)) {
-                LOG.info("{} is no coordinator any more", address);
+                LOG.info("{} is no longer a coordinator", address);
                 link.closeSilently();
                 links.remove(address);
                 addressById.values().remove(address);
@@ -183,7 +183,7 @@ final class ControlLinks implements AutoCloseable {
             if (older != null && !previous.equals(coordinator)) {
                 // Same coordinator at another address. Two streams would compete for one worker id,
                 // and the coordinator keeps the newer one.
-                LOG.debug("{} is {} under another name", previous, coordinator);
+                LOG.debug("{} and {} are the same coordinator", previous, coordinator);
                 older.closeSilently();
                 attached.remove(previous);
                 aliases.put(previous, welcome.getCoordinatorId());

@@ -146,7 +146,7 @@ final class DraftHost {
     }
 
     private String outOfMemoryMessage(HostedDraft draft) {
-        return "%s needs %d MB of memory beside the shards here; lend more than %d MB"
+        return "%s needs %d MB of memory in addition to this worker's shards; lend more than %d MB"
                 .formatted(
                         draft.spec.name(),
                         Math.ceilDiv(draft.neededBytes(), MEGABYTE),
@@ -170,10 +170,10 @@ final class DraftHost {
                     } catch (StoreException e) {
                         postFailure(draft, String.valueOf(e.getMessage()));
                     } catch (CancellationException | InterruptedException e) {
-                        LOG.debug("fetching {} was given up", draft.spec.modelId());
+                        LOG.debug("fetching {} was cancelled", draft.spec.modelId());
                     } catch (RuntimeException e) {
-                        LOG.error("a fault of ours in fetching {}", draft.spec.modelId(), e);
-                        postFailure(draft, "fetching met a fault of ours: " + e);
+                        LOG.error("internal error while fetching {}", draft.spec.modelId(), e);
+                        postFailure(draft, "internal error while fetching: " + e);
                     }
                 });
     }
@@ -192,7 +192,10 @@ final class DraftHost {
             draft.retryAtMillis = time.monotonicMillis() + RETRY_MILLIS;
             draft.shard.draft.set(null);
             draft.shard.draftProblem = "%s: %s".formatted(draft.spec.name(), reason);
-            LOG.warn("no drafts for {}: {}", draft.shard.key().description(), reason);
+            LOG.warn(
+                    "speculative decoding disabled for {}: {}",
+                    draft.shard.key().description(),
+                    reason);
         }
     }
 
@@ -200,7 +203,7 @@ final class DraftHost {
         StageLoader.Loaded head = draft.shard.weights.get();
         Vocabulary targetVocabulary = head == null ? null : head.stage().vocabulary();
         if (targetVocabulary == null) {
-            throw new IllegalStateException("a draft model beside what is no head");
+            throw new IllegalStateException("draft model assigned to a shard that is not a head");
         }
         StageOptions stageOptions = options.draftOptions(draft.kvCells);
         DraftModel model =
@@ -215,9 +218,7 @@ final class DraftHost {
                 model.ready()
                         .whenComplete((_, error) ->
                                 hostExecutor.execute(() -> onLoaded(draft, model, error)));
-        var _ =
-                model.failure()
-                        .thenAccept(error -> postFailure(draft, "a fault of ours: " + error));
+        var _ = model.failure().thenAccept(error -> postFailure(draft, "internal error: " + error));
     }
 
     private void onLoaded(HostedDraft draft, DraftModel model, @Nullable Throwable error) {
@@ -226,7 +227,10 @@ final class DraftHost {
         } else if (isCurrent(draft)) {
             draft.shard.draft.set(model);
             draft.shard.draftProblem = "";
-            LOG.info("{} drafts for {}", draft.spec.name(), draft.shard.key().description());
+            LOG.info(
+                    "{} is the draft model for {}",
+                    draft.spec.name(),
+                    draft.shard.key().description());
         }
     }
 
@@ -244,11 +248,11 @@ final class DraftHost {
         Vocabulary draftVocabulary = loaded.stage().vocabulary();
         String mismatch =
                 draftVocabulary == null
-                        ? "it has no tokens"
+                        ? "it has no vocabulary"
                         : describeMismatch(targetVocabulary, draftVocabulary);
         if (!mismatch.isEmpty()) {
             loaded.stage().stage().close();
-            throw new StageException("it cannot guess for this model: " + mismatch);
+            throw new StageException("incompatible with the target model: " + mismatch);
         }
         return loaded.stage();
     }
@@ -263,7 +267,7 @@ final class DraftHost {
             }
         }
         return mismatches.size() > common / TOKENS_PER_ALLOWED_MISMATCH
-                ? "%d of %d tokens stand for other text, token %d first"
+                ? "%d of %d tokens map to different text, starting with token %d"
                         .formatted(mismatches.size(), common, mismatches.getFirst())
                 : "";
     }

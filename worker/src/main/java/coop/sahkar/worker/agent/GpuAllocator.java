@@ -67,13 +67,12 @@ final class GpuAllocator {
     private boolean detect(boolean ownProcess) throws StageException {
         if (GpuCrashRestart.wasRestarted()) {
             notices.accept(
-                    "No graphics card is used: its driver has just failed. Start the worker again to"
-                            + " try it again");
+                    "GPU disabled: its driver just crashed. Restart the worker to" + " try again");
             return false;
         }
         if (!gpuUse.explicit() && Files.exists(crashMarker)) {
             notices.accept(
-                    "No graphics card is used: with one, this worker came to a sudden end. Remove "
+                    "GPU disabled: this worker crashed the last time it used one. Remove "
                             + crashMarker
                             + " to try again");
             return false;
@@ -89,16 +88,13 @@ final class GpuAllocator {
         deleteCrashMarker();
         library.backendFailures().forEach(failure -> notices.accept("The GPU backend " + failure));
         if (gpus.isEmpty() && gpuUse.explicit()) {
-            notices.accept(
-                    "llama.cpp "
-                            + library.release()
-                            + " finds no graphics card here; the processor computes");
+            notices.accept("llama.cpp " + library.release() + " found no GPU; using the CPU");
         }
         if (!gpus.isEmpty() && !gpuUse.explicit() && dedicated(gpus).isEmpty()) {
             notices.accept(
                     names(gpus)
-                            + " shares the processor's memory, and is left alone; --gpu 999 has it"
-                            + " compute");
+                            + " is an integrated GPU and is not used by default; pass --gpu 999 to"
+                            + " use it");
             return false;
         }
         return !gpus.isEmpty();
@@ -108,7 +104,7 @@ final class GpuAllocator {
         List<Gpu> dedicated = dedicated(library.gpus());
         long bytes = (long) (LEND_FRACTION * freeBytes(dedicated));
         notices.accept(
-                "%s: lends %.0f MB of its memory".formatted(names(dedicated), bytes / MEGABYTE));
+                "%s: lending %.0f MB of GPU memory".formatted(names(dedicated), bytes / MEGABYTE));
         return bytes;
     }
 
@@ -158,7 +154,7 @@ final class GpuAllocator {
         List<Gpu> gpus = isUsable() ? library.gpus() : List.of();
         if (gpuUse.explicit() && !gpus.isEmpty()) {
             notices.accept(
-                    "%s: is given %d layers of the blocks %s, as asked"
+                    "%s: offloading %d layers of span %s, as requested"
                             .formatted(names(gpus), gpuUse.maxLayers(), span));
             return new Allocation(gpuUse.maxLayers(), 0);
         }
@@ -172,7 +168,7 @@ final class GpuAllocator {
             int layers = estimate.layersThatFit(free);
             if (!gpus.isEmpty()) {
                 notices.accept(
-                        "%s: has %.0f MB free, and is given %d layers of the blocks %s"
+                        "%s: %.0f MB free, offloading %d layers of span %s"
                                 .formatted(names(dedicated(gpus)), free / MEGABYTE, layers, span));
             }
             return reserve(span, new Allocation(layers, estimate.hostBytes(layers)));
@@ -186,7 +182,7 @@ final class GpuAllocator {
         if (reserved > hostBytes + hostBytes / TOLERANCE_DIVISOR) {
             release(allocation);
             throw new StageException(
-                    "the blocks %s need %.0f MB beside the graphics card, which has no more room; %.0f MB of the machine's memory are lent and free"
+                    "layers %s do not fit on the GPU and need %.0f MB of host memory, but only %.0f MB of the lent host memory is free"
                             .formatted(
                                     span,
                                     allocation.hostBytes / MEGABYTE,
@@ -205,7 +201,7 @@ final class GpuAllocator {
         try {
             Files.writeString(crashMarker, "A graphics card is tried for the first time.\n");
         } catch (IOException e) {
-            LOG.debug("nobody will know if the card ends this process: {}", e.toString());
+            LOG.debug("cannot write the GPU crash marker: {}", e.toString());
         }
     }
 
@@ -214,13 +210,16 @@ final class GpuAllocator {
         try {
             Files.deleteIfExists(crashMarker);
         } catch (IOException e) {
-            LOG.warn("{} cannot be removed, so the card will be left alone: {}", crashMarker, e);
+            LOG.warn(
+                    "cannot remove {}, so the GPU will be disabled at the next start: {}",
+                    crashMarker,
+                    e);
         }
     }
 
     /** Stops using GPUs after a shard failed on them. */
     void disable(String reason) {
         library.markGpuFailed();
-        notices.accept("The graphics card is given up, and the processor computes: " + reason);
+        notices.accept("GPU disabled, falling back to the CPU: " + reason);
     }
 }

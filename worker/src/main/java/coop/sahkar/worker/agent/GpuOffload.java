@@ -16,7 +16,7 @@ public record GpuOffload(int maxLayers, boolean explicit) {
     public GpuOffload {
         if (maxLayers < 0) {
             throw new IllegalArgumentException(
-                    "a graphics card takes 0 layers or more, not " + maxLayers);
+                    "the number of GPU layers must be 0 or more, not " + maxLayers);
         }
     }
 
@@ -34,7 +34,9 @@ public record GpuOffload(int maxLayers, boolean explicit) {
         }
         if (!text.matches("[0-9]{1,6}")) {
             throw new IllegalArgumentException(
-                    "a graphics card is off, auto, or a number of layers, not \"" + text + "\"");
+                    "the GPU setting must be off, auto, or a number of layers, not \""
+                            + text
+                            + "\"");
         }
         return new GpuOffload(Integer.parseInt(text), true);
     }

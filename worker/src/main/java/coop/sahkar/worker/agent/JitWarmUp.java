@@ -26,7 +26,7 @@ final class JitWarmUp {
      */
     static void startOnce() {
         if (STARTED.compareAndSet(false, true)) {
-            var _ = Thread.ofPlatform().daemon().name("first-steps").start(JitWarmUp::run);
+            var _ = Thread.ofPlatform().daemon().name("jit-warm-up").start(JitWarmUp::run);
         }
     }
 
@@ -35,9 +35,9 @@ final class JitWarmUp {
             long startNanos = Time.system().nanoTime();
             int tokens = RingWarmup.run(Time.system()::nanoTime);
             long millis = TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - startNanos);
-            LOG.debug("rehearsed {} tokens in {} ms", tokens, millis);
+            LOG.debug("warmed up with {} tokens in {} ms", tokens, millis);
         } catch (GeneralSecurityException | RuntimeException e) {
-            LOG.warn("the first session here will be slow: {}", e.toString());
+            LOG.warn("warm-up failed, so the first session will be slow: {}", e.toString());
         }
     }
 }

@@ -41,7 +41,7 @@ final class MetricsServer implements AutoCloseable {
             server = HttpServer.create(address, BACKLOG);
         } catch (IOException e) {
             throw new IOException(
-                    "cannot show metrics at %s:%d (%s); choose another address or port"
+                    "cannot serve metrics at %s:%d (%s); choose another address or port"
                             .formatted(address.getHostString(), address.getPort(), e.getMessage()),
                     e);
         }
@@ -63,9 +63,9 @@ final class MetricsServer implements AutoCloseable {
                 send(exchange, page.get().getBytes(StandardCharsets.UTF_8));
             }
         } catch (IOException e) {
-            LOG.debug("a reader of the metrics hung up", e);
+            LOG.debug("a metrics client disconnected", e);
         } catch (RuntimeException e) {
-            LOG.error("a fault of ours in showing metrics", e);
+            LOG.error("internal error while serving metrics", e);
         }
     }
 

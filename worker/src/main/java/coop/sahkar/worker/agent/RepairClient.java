@@ -117,7 +117,7 @@ final class RepairClient implements RouteProvider, AutoCloseable {
     }
 
     private static Problem noCoordinator() {
-        return Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reached.");
+        return Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reachable.");
     }
 
     /** An older coordinator drops this flag, and may route over workers that ignore samplers. */

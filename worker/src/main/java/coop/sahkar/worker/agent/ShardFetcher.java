@@ -108,11 +108,11 @@ final class ShardFetcher {
         } catch (StoreException | GgufException e) {
             onFailure.accept(shard, String.valueOf(e.getMessage()));
         } catch (CancellationException | InterruptedException e) {
-            LOG.debug("fetching {} was given up", shard.key().description());
+            LOG.debug("fetching {} was cancelled", shard.key().description());
         } catch (RuntimeException | OutOfMemoryError e) {
-            LOG.error("a fault of ours in fetching {}", shard.key().description(), e);
+            LOG.error("internal error while fetching {}", shard.key().description(), e);
             onFailure.accept(
-                    shard, "fetching met a fault of ours: " + e + "; see the worker's log");
+                    shard, "internal error while fetching: " + e + "; see the worker's log");
         }
     }
 

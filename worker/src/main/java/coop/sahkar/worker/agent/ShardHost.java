@@ -94,7 +94,7 @@ final class ShardHost implements AutoCloseable {
     void assign(DesiredState next) {
         post(() -> {
             if (next.generation() < desired.generation()) {
-                LOG.debug("an assignment of generation {} is old", next.generation());
+                LOG.debug("ignoring stale assignment of generation {}", next.generation());
             }
             desired = desired.newest(next);
             generation = desired.generation();
@@ -118,7 +118,7 @@ final class ShardHost implements AutoCloseable {
                 try {
                     change.run();
                 } catch (RuntimeException e) {
-                    LOG.error("a fault of ours in hosting shards", e);
+                    LOG.error("internal error in the shard host", e);
                 }
             });
         }
@@ -142,7 +142,7 @@ final class ShardHost implements AutoCloseable {
                 reconcile();
             }
         } catch (RuntimeException e) {
-            LOG.error("a fault of ours in hosting shards", e);
+            LOG.error("internal error in the shard host", e);
         }
     }
 
@@ -257,7 +257,7 @@ final class ShardHost implements AutoCloseable {
         shard.phase = ShardPhase.FAILED;
         shard.failure = reason;
         shard.retryAtMillis = time.monotonicMillis() + options.retry().millis(count, random);
-        LOG.info("{}: {}; it is tried again", shard.key().description(), reason);
+        LOG.info("{}: {}; will retry", shard.key().description(), reason);
         Thread.ofVirtual().name("release").start(shard::release);
     }
 
@@ -265,7 +265,7 @@ final class ShardHost implements AutoCloseable {
         ModelManifest manifest = shard.manifest;
         StoredFile stored = shard.stored;
         if (manifest == null || stored == null) {
-            throw new IllegalStateException("loading what was not fetched");
+            throw new IllegalStateException("cannot load a shard that was not fetched");
         }
         shard.phase = ShardPhase.LOADING;
         StageEngine engine =
@@ -322,7 +322,7 @@ final class ShardHost implements AutoCloseable {
                 reconcile();
             }
             case STOPPED -> {
-                fail(shard, "the stage's thread has ended unasked");
+                fail(shard, "the stage's thread stopped unexpectedly");
                 reconcile();
             }
         }
@@ -333,7 +333,7 @@ final class ShardHost implements AutoCloseable {
         StageEngine engine = shard.engine;
         ModelManifest manifest = shard.manifest;
         if (loaded == null || engine == null || manifest == null) {
-            throw new IllegalStateException("serving what was not loaded");
+            throw new IllegalStateException("cannot serve a shard that was not loaded");
         }
         StageShape shape = engine.shape().join();
         ports.directory().register(shard.key().modelId(), shape, engine);
@@ -372,7 +372,7 @@ final class ShardHost implements AutoCloseable {
         shard.drainUntilMillis =
                 leaving ? Long.MAX_VALUE : time.monotonicMillis() + options.drainMillis();
         shard.phase = ShardPhase.DRAINING;
-        LOG.info("giving up {}", shard.key().description());
+        LOG.info("draining {}", shard.key().description());
     }
 
     private void drop(HostedShard shard) {
@@ -458,7 +458,7 @@ final class ShardHost implements AutoCloseable {
             if (!executor.awaitTermination(
                     time.stretch(EngineLimits.DEFAULT.closeTimeoutMillis()),
                     TimeUnit.MILLISECONDS)) {
-                LOG.warn("hosting shards does not end");
+                LOG.warn("the shard host did not stop in time");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

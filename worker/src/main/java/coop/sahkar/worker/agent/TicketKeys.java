@@ -29,7 +29,7 @@ final class TicketKeys implements Function<String, @Nullable PublicKey> {
             try {
                 keys.put(key.getKeyId(), Tickets.publicKey(key.getPublicKey().toByteArray()));
             } catch (IllegalArgumentException e) {
-                LOG.warn("{} sent a ticket key that is none: {}", coordinator, e.getMessage());
+                LOG.warn("{} sent an invalid ticket key: {}", coordinator, e.getMessage());
             }
         }
         byCoordinator.put(coordinator, keys);

@@ -63,7 +63,7 @@ final class WorkerCertificate implements AutoCloseable {
             NodeName name = credentials.name();
             if (name.role() != Role.WORKER || !name.id().equals(workerId)) {
                 throw new WorkerException(
-                        "the certificate in %s is that of %s, but this is worker %s: use its name, or join anew"
+                        "the certificate in %s belongs to %s, but this is worker %s: use that name, or join again"
                                 .formatted(folder.path(), name, workerId));
             }
             return new WorkerCertificate(folder, new NodeTls(credentials, time::unixMillis), time);

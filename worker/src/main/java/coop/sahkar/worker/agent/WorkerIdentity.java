@@ -128,7 +128,7 @@ public final class WorkerIdentity implements AutoCloseable {
             throws IOException, WorkerException {
         Path file = directory.resolve(ID_FILE);
         if (requestedId == null && Files.exists(file)) {
-            return validateId(Files.readString(file).strip(), "What stands in " + file);
+            return validateId(Files.readString(file).strip(), "The content of " + file);
         }
         String id =
                 requestedId == null
@@ -143,7 +143,7 @@ public final class WorkerIdentity implements AutoCloseable {
     private static String validateId(String id, String source) throws WorkerException {
         if (!ID.matcher(id).matches()) {
             throw new WorkerException(
-                    "%s is no worker's name: that has 1 to %d English letters, digits, dots, hyphens and underscores"
+                    "%s is not a valid worker name: use 1 to %d English letters, digits, dots, hyphens and underscores"
                             .formatted(source, Limits.MAX_WORKER_ID));
         }
         return id;

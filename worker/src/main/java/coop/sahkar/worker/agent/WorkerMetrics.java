@@ -70,7 +70,7 @@ final class WorkerMetrics {
         metrics.metricSnapshot(
                 GaugeSnapshot.builder()
                         .name("sahkar_worker")
-                        .help("1; its labels say who this is")
+                        .help("Always 1; the labels identify the worker")
                         .dataPoint(
                                 GaugeDataPointSnapshot.builder()
                                         .labels(
@@ -82,30 +82,33 @@ final class WorkerMetrics {
                                         .build())
                         .build());
         gauge("sahkar_worker_lent_bytes", "Memory the donor lends", view.lentBytes());
-        gauge("sahkar_worker_threads", "Threads it computes with", self.threads());
-        gauge("sahkar_store_bytes", "Disk space its shards take", view.storedBytes());
+        gauge("sahkar_worker_threads", "Compute threads", self.threads());
+        gauge("sahkar_store_bytes", "Disk space used by shards", view.storedBytes());
         gauge("sahkar_store_limit_bytes", "Disk space lent", view.storeLimitBytes());
-        gauge("sahkar_sessions", "Sessions that pass through it", view.sessions());
+        gauge("sahkar_sessions", "Sessions routed through this worker", view.sessions());
     }
 
     private void addRingMetrics() {
         RingCounters ring = view.ring();
         counter("sahkar_ring_sent", "Messages handed to the network", ring.sent());
-        counter("sahkar_ring_received", "Messages read and found in order", ring.received());
+        counter("sahkar_ring_received", "Valid messages received", ring.received());
         counter(
                 "sahkar_ring_violations",
-                "Links ended as a peer broke the protocol",
+                "Links closed because a peer violated the protocol",
                 ring.violations());
-        counter("sahkar_ring_refused_sessions", "Sessions not let in", ring.refusedSessions());
-        counter("sahkar_ring_dropped", "Messages for sessions that are over", ring.dropped());
-        counter("sahkar_ring_broken_links", "Links that ended unasked", ring.brokenLinks());
+        counter("sahkar_ring_refused_sessions", "Sessions rejected", ring.refusedSessions());
+        counter(
+                "sahkar_ring_dropped",
+                "Messages dropped because their session had ended",
+                ring.dropped());
+        counter("sahkar_ring_broken_links", "Links that closed unexpectedly", ring.brokenLinks());
         counter(
                 "sahkar_ring_refused_peers",
-                "Handshakes and calls refused as the peer's certificate is wrong",
+                "Handshakes and calls rejected because of the peer's certificate",
                 ring.refusedPeers());
         counter(
                 "sahkar_ring_full_mailboxes",
-                "Times reading paused as a stage was behind",
+                "Times reading paused because a stage's mailbox was full",
                 ring.fullMailboxes());
     }
 
@@ -131,38 +134,38 @@ final class WorkerMetrics {
                             .build());
         }
         metrics.metricSnapshot(phases.build());
-        stageGauge("sahkar_stage_kv_cells", "Positions its KV holds in all", StageStats::kvCells);
+        stageGauge("sahkar_stage_kv_cells", "KV cache size in positions", StageStats::kvCells);
         stageGauge(
-                "sahkar_stage_kv_reserved", "Positions kept for sessions", StageStats::kvReserved);
+                "sahkar_stage_kv_reserved",
+                "KV cache positions reserved for sessions",
+                StageStats::kvReserved);
         stageGauge("sahkar_stage_sessions", "Open sessions", StageStats::sessions);
-        stageGauge(
-                "sahkar_stage_resting",
-                "Chats kept for their next turn",
-                StageStats::cachedSessions);
+        stageGauge("sahkar_stage_resting", "Prefix cache entries", StageStats::cachedSessions);
         stageGauge(
                 "sahkar_stage_resting_cells",
-                "Positions that chats kept for their next turn hold",
+                "Positions held by the prefix cache",
                 StageStats::cachedCells);
         stageGauge(
                 "sahkar_stage_resting_bytes",
-                "Memory in which it keeps such chats outside its KV",
+                "Memory used by prefix cache entries offloaded from the KV cache",
                 StageStats::cachedBytes);
-        stageGauge("sahkar_stage_queued_rows", "Rows that wait", StageStats::queuedRows);
+        stageGauge(
+                "sahkar_stage_queued_rows", "Rows waiting to be computed", StageStats::queuedRows);
         stageGauge(
                 "sahkar_stage_decode_seconds",
-                "Mean time of a decode batch lately; 0 when idle",
+                "Mean time of recent decode batches; 0 when idle",
                 stats -> stats.decodeMicros() / MICROS_PER_SECOND);
         stageGauge(
                 "sahkar_stage_hop_p50_seconds",
-                "Half of the decode rows took at most this outside of computing",
+                "Median time of a decode row outside computation",
                 stats -> stats.hopMicrosP50() / MICROS_PER_SECOND);
         stageGauge(
                 "sahkar_stage_hop_p99_seconds",
-                "99 of 100 decode rows took at most this outside of computing",
+                "99th percentile of the time of a decode row outside computation",
                 stats -> stats.hopMicrosP99() / MICROS_PER_SECOND);
         stageGauge(
                 "sahkar_stage_token_outside_seconds",
-                "Half of the tokens of lone sessions took at most this round their route, all stages' computing left out; heads only",
+                "Median round trip time per token of sessions running alone, excluding all stages' computation; heads only",
                 stats -> stats.soloOverheadMicros() / MICROS_PER_SECOND);
         addStageCounters();
     }
@@ -172,42 +175,42 @@ final class WorkerMetrics {
         stageCounter("sahkar_stage_batches", "Batches computed", StageStats::batches);
         stageCounter("sahkar_stage_hops", "Decode rows that were timed", StageStats::hops);
         stageCounter(
-                "sahkar_stage_dropped", "Messages of no known route", StageStats::droppedMessages);
-        stageCounter("sahkar_stage_waited", "Frames behind a gap", StageStats::gapDroppedFrames);
+                "sahkar_stage_dropped",
+                "Messages dropped because their route is unknown",
+                StageStats::droppedMessages);
         stageCounter(
-                "sahkar_stage_asked", "Times positions were asked for", StageStats::resendRequests);
-        stageCounter("sahkar_stage_resent", "Frames sent again", StageStats::resentFrames);
-        stageCounter("sahkar_stage_repairs", "Routes renewed by this head", StageStats::repairs);
+                "sahkar_stage_waited",
+                "Frames that waited for missing earlier positions",
+                StageStats::gapDroppedFrames);
+        stageCounter(
+                "sahkar_stage_asked", "Requests to resend positions", StageStats::resendRequests);
+        stageCounter("sahkar_stage_resent", "Frames resent", StageStats::resentFrames);
+        stageCounter("sahkar_stage_repairs", "Routes repaired by this head", StageStats::repairs);
         stageCounter(
                 "sahkar_stage_reopened",
-                "Sessions taken over to a newer route",
+                "Sessions reopened on a newer route",
                 StageStats::reopened);
-        stageCounter(
-                "sahkar_stage_rows_again",
-                "Rows that had been computed before",
-                StageStats::rowsRecomputed);
+        stageCounter("sahkar_stage_rows_again", "Rows recomputed", StageStats::rowsRecomputed);
         stageCounter(
                 "sahkar_stage_rows_reused",
-                "Positions that a chat's next turn found and did not compute",
+                "Positions served from the prefix cache",
                 StageStats::rowsReused);
         stageCounter(
                 "sahkar_stage_moved",
-                "Sessions whose KV came from a worker that left",
+                "Sessions whose KV cache was migrated from a draining worker",
                 StageStats::kvTransfers);
         stageCounter(
                 "sahkar_stage_rows_moved",
-                "Positions of those, which were not computed again",
+                "Positions received by KV cache migration",
                 StageStats::rowsTransferred);
         stageCounter(
                 "sahkar_stage_not_moved",
-                "Sessions that took such a worker's place and computed all again",
+                "Sessions from a draining worker that were recomputed instead of migrated",
                 StageStats::kvTransferFailures);
         stageCounter(
-                "sahkar_stage_drafts",
-                "Tokens this head guessed and sent ahead",
-                StageStats::drafts);
+                "sahkar_stage_drafts", "Draft tokens proposed by this head", StageStats::drafts);
         stageCounter(
-                "sahkar_stage_drafts_right", "Those that came true", StageStats::draftsAccepted);
+                "sahkar_stage_drafts_right", "Draft tokens accepted", StageStats::draftsAccepted);
     }
 
     private void gauge(String name, String help, long value) {

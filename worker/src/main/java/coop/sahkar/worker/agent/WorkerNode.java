@@ -378,7 +378,7 @@ public final class WorkerNode implements AutoCloseable {
                 keys.replace(coordinator, assignment.getTicketKeysList());
                 host.assign(desired);
             } catch (IllegalArgumentException e) {
-                LOG.warn("{} sent an assignment that is refused: {}", coordinator, e.getMessage());
+                LOG.warn("{} sent an invalid assignment: {}", coordinator, e.getMessage());
             }
         }
 
@@ -447,7 +447,7 @@ public final class WorkerNode implements AutoCloseable {
             }
             links.announceLeaving(STOP_REASON);
             if (!drain.drainImmediately(CLOSING_DRAIN_MILLIS)) {
-                LOG.info("sessions that still run are ended");
+                LOG.info("aborting the sessions that are still running");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -72,8 +72,8 @@ public record WorkerOptions(
         codecs = List.copyOf(codecs);
         require(!coordinators.isEmpty(), "a worker needs at least one coordinator, host:port");
         require(port >= 0 && port <= MAX_PORT, "the port must be from 0 to 65535, not " + port);
-        require(memoryBytes > 0, "the memory to lend must be more than nothing");
-        require(diskBytes > 0, "the disk space to lend must be more than nothing");
+        require(memoryBytes > 0, "the memory to lend must be greater than zero");
+        require(diskBytes > 0, "the disk space to lend must be greater than zero");
         require(logDiskBytes >= 0, "the disk space for hidden states cannot be negative");
         require(threads > 0, "threads must be at least 1, not " + threads);
         require(decodeBytesPerSecond >= 0, "the speed cannot be negative");

@@ -57,7 +57,7 @@ final class Escapes {
         try {
             return Character.codePointOf(name);
         } catch (IllegalArgumentException e) {
-            throw TemplateException.syntax(line, "no character is called '%s'", name);
+            throw TemplateException.syntax(line, "unknown Unicode character name '%s'", name);
         }
     }
 
@@ -70,6 +70,6 @@ final class Escapes {
         } catch (NumberFormatException | IndexOutOfBoundsException e) {
             // reported below
         }
-        throw TemplateException.syntax(line, "a quoted text has an escape that stands for nothing");
+        throw TemplateException.syntax(line, "invalid escape sequence in a string literal");
     }
 }

@@ -74,7 +74,7 @@ final class Evaluator {
                         Object otherwise = evaluateOptional(conditional.otherwise(), scope);
                         yield otherwise != null
                                 ? otherwise
-                                : new Undefined("a condition without 'else' did not hold");
+                                : new Undefined("an inline if without 'else' evaluated to false");
                     }
                 };
         budget.leave();

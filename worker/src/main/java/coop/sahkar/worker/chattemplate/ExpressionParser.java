@@ -168,7 +168,7 @@ final class ExpressionParser {
         Expression value;
         if (in.current().is("-") || in.current().is("+")) {
             if (++depth > MAX_DEPTH) {
-                throw TemplateException.syntax(in.current().line(), "too many signs");
+                throw TemplateException.syntax(in.current().line(), "too many unary operators");
             }
             boolean minus = in.next().is("-");
             value = new Expression.Sign(minus, unary(false));

@@ -176,7 +176,7 @@ final class Filters {
                         ? (Object) rounded.doubleValue()
                         : (Object) rounded.longValue();
             }
-            default -> throw TemplateException.failed("round knows no such method");
+            default -> throw TemplateException.failed("unknown rounding method");
         };
     }
 

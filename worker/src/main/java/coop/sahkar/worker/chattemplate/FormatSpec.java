@@ -40,7 +40,7 @@ record FormatSpec(
     static FormatSpec parse(String spec, Object value) {
         Matcher parts = SYNTAX.matcher(spec);
         if (!parts.matches()) {
-            throw TemplateException.failed("the format '%s' is not known", spec);
+            throw TemplateException.failed("invalid format specifier '%s'", spec);
         }
         boolean zeros = parts.group(5) != null;
         char defaultAlign = !Values.isNumber(value) ? '<' : zeros ? '=' : '>';
@@ -99,7 +99,7 @@ record FormatSpec(
             case '%' -> fixed(value * 100) + "%";
             case 'e', 'E' -> exponential(value);
             case 'g', 'G', ' ' -> general(value);
-            default -> throw TemplateException.failed("a format with '%s' is not known", type);
+            default -> throw TemplateException.failed("unknown format type '%s'", type);
         };
     }
 

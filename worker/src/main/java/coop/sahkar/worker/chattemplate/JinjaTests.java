@@ -39,7 +39,7 @@ final class JinjaTests {
             case "divisibleby" -> {
                 long divisor = Values.toLong(args.require(0, "num"));
                 if (divisor == 0) {
-                    throw TemplateException.failed("nothing is divisible by 0");
+                    throw TemplateException.failed("divisibleby: division by zero");
                 }
                 yield Values.toLong(value) % divisor == 0;
             }

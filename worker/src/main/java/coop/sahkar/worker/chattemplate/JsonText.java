@@ -82,7 +82,7 @@ final class JsonText {
             }
             default ->
                     throw TemplateException.failed(
-                            "%s has no form in JSON", Values.typeName(value));
+                            "%s is not JSON serializable", Values.typeName(value));
         }
         budget.leave();
     }
@@ -129,7 +129,9 @@ final class JsonText {
             case Boolean bool -> bool.toString();
             case Double number -> number(number);
             case Long number -> number.toString();
-            default -> throw TemplateException.failed("%s is no key in JSON", Values.typeName(key));
+            default ->
+                    throw TemplateException.failed(
+                            "%s is not a valid JSON key", Values.typeName(key));
         };
     }
 

@@ -91,7 +91,7 @@ final class Lexer {
     private void skipComment() {
         int end = source.indexOf("#}", position);
         if (end < 0) {
-            throw TemplateException.syntax(line, "a comment does not end");
+            throw TemplateException.syntax(line, "unterminated comment");
         }
         char sign = end > position ? source.charAt(end - 1) : ' ';
         moveTo(end + 2);
@@ -140,7 +140,7 @@ final class Lexer {
                 return true;
             }
         }
-        throw TemplateException.syntax(line, "a raw block does not end");
+        throw TemplateException.syntax(line, "unterminated raw block");
     }
 
     /**
@@ -219,7 +219,7 @@ final class Lexer {
             end += source.charAt(end) == '\\' ? 2 : 1;
         }
         if (end >= source.length()) {
-            throw TemplateException.syntax(line, "a text in quotes does not end");
+            throw TemplateException.syntax(line, "unterminated string literal");
         }
         add(Kind.STRING, Escapes.unescape(source.substring(position + 1, end), line));
         moveTo(end + 1);

@@ -90,7 +90,7 @@ final class LoopContext implements MemberAccess.Attributes, Function {
 
     private Object cycle(Arguments args) {
         if (args.size() == 0) {
-            throw TemplateException.failed("loop.cycle has nothing to choose from");
+            throw TemplateException.failed("loop.cycle needs at least one argument");
         }
         return args.positional().get(index0 % args.size());
     }
@@ -110,7 +110,7 @@ final class LoopContext implements MemberAccess.Attributes, Function {
     @Override
     public Object call(Arguments arguments) {
         if (recurse == null) {
-            throw TemplateException.failed("loop(…) is for loops that are 'recursive'");
+            throw TemplateException.failed("loop(…) can only be called in a 'recursive' loop");
         }
         return recurse.call(arguments);
     }

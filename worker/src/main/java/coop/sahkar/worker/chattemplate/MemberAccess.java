@@ -98,7 +98,9 @@ final class MemberAccess {
 
     private @Nullable Object builtin(Object target, String name) {
         if ((target instanceof List || target instanceof Map) && MUTATING_METHODS.contains(name)) {
-            return new Undefined("'%s' would change a %s".formatted(name, Values.typeName(target)));
+            return new Undefined(
+                    "'%s' is not allowed because it would modify a %s"
+                            .formatted(name, Values.typeName(target)));
         }
         return switch (target) {
             case String text -> StringMethods.find(name, text, budget);
@@ -152,8 +154,7 @@ final class MemberAccess {
                                 return (long) i;
                             }
                         }
-                        throw TemplateException.failed(
-                                "a list does not contain what is looked for");
+                        throw TemplateException.failed("value is not in the list");
                     };
             case "copy" -> list instanceof Tuple ? null : _ -> list;
             default -> null;
@@ -168,7 +169,7 @@ final class MemberAccess {
         }
         int stride = step == null || step == None.NONE ? 1 : Values.toInt(step);
         if (stride == 0) {
-            throw TemplateException.failed("a slice goes on by 0");
+            throw TemplateException.failed("slice step cannot be zero");
         }
         int size = Values.length(target);
         int begin = bound(from, stride > 0 ? 0 : size - 1, size, stride);

@@ -33,7 +33,7 @@ final class Operators {
         }
         if (!Values.isNumber(first) || !Values.isNumber(second)) {
             throw TemplateException.failed(
-                    "'%s' cannot take %s and %s",
+                    "unsupported operand types for '%s': %s and %s",
                     operator, Values.typeName(first), Values.typeName(second));
         }
         boolean integral =
@@ -94,7 +94,8 @@ final class Operators {
                 default -> power(first, second);
             };
         } catch (ArithmeticException e) {
-            throw TemplateException.failed("%d %s %d has no result here", first, operator, second);
+            throw TemplateException.failed(
+                    "%d %s %d overflows or divides by zero", first, operator, second);
         }
     }
 

@@ -112,7 +112,7 @@ final class Parser {
             }
             case "autoescape" -> {
                 if (!in.skip("false")) {
-                    throw TemplateException.syntax(line, "texts are not escaped for HTML here");
+                    throw TemplateException.syntax(line, "autoescape is not supported");
                 }
                 yield new Statement.ScopedBlock(List.of(), bodyUntil("endautoescape"));
             }
@@ -122,8 +122,8 @@ final class Parser {
             default -> {
                 String reason =
                         FILE_TAGS.contains(keyword)
-                                ? "reads files; templates have none"
-                                : "is not known";
+                                ? "is not supported: templates cannot read files"
+                                : "is unknown";
                 throw TemplateException.syntax(line, "the tag '%s' %s", keyword, reason);
             }
         };
@@ -217,7 +217,7 @@ final class Parser {
             }
         }
         if (!(expressions.expression() instanceof Expression.Call call)) {
-            throw TemplateException.syntax(line, "'call' wants a call");
+            throw TemplateException.syntax(line, "'call' must be followed by a call expression");
         }
         List<Statement> body = bodyUntil("endcall");
         return new Statement.CallBlock(

@@ -37,7 +37,8 @@ final class RenderBudget {
     void steps(long count) {
         steps += count;
         if (steps > MAX_STEPS) {
-            throw new TemplateException(TemplateException.Kind.ENDLESS, "it goes on for too long");
+            throw new TemplateException(
+                    TemplateException.Kind.ENDLESS, "it exceeds the step limit");
         }
     }
 
@@ -46,7 +47,7 @@ final class RenderBudget {
         if (characters > maxCharacters) {
             throw new TemplateException(
                     TemplateException.Kind.ENDLESS,
-                    "it makes a text of more than %d characters".formatted(maxCharacters));
+                    "it produces a string of more than %d characters".formatted(maxCharacters));
         }
         steps(characters / CHARACTERS_PER_STEP);
     }
@@ -54,7 +55,7 @@ final class RenderBudget {
     void enter() {
         if (++depth > MAX_DEPTH) {
             throw new TemplateException(
-                    TemplateException.Kind.ENDLESS, "it calls itself too many times");
+                    TemplateException.Kind.ENDLESS, "it exceeds the recursion limit");
         }
     }
 

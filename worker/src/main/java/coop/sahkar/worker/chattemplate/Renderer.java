@@ -176,7 +176,8 @@ final class Renderer {
             case Target.Attribute part -> {
                 if (!(scope.get(part.namespace()) instanceof Namespace namespace)) {
                     throw TemplateException.failed(
-                            "'%s' is no namespace, so nothing in it can be set", part.namespace());
+                            "cannot assign an attribute of '%s': it is not a namespace",
+                            part.namespace());
                 }
                 namespace.attributes.put(part.name(), value);
             }
@@ -184,7 +185,7 @@ final class Renderer {
                 List<Object> values = Values.items(value);
                 if (values.size() != unpack.targets().size()) {
                     throw TemplateException.failed(
-                            "%d values cannot be set to %d names",
+                            "cannot unpack %d values into %d names",
                             values.size(), unpack.targets().size());
                 }
                 for (int i = 0; i < values.size(); i++) {

@@ -79,7 +79,7 @@ final class SequenceFilters {
     }
 
     private static Undefined empty() {
-        return new Undefined("there is no first or last item, since there are none");
+        return new Undefined("no first or last item: the sequence is empty");
     }
 
     /** Returns an item's attribute; dots separate nested attributes. */
@@ -178,7 +178,7 @@ final class SequenceFilters {
 
     private Object dictSort(Object value, Arguments args) {
         if (!(value instanceof Map<?, ?> map)) {
-            throw TemplateException.failed("dictsort is for dicts");
+            throw TemplateException.failed("dictsort requires a dict");
         }
         int sortIndex = Values.text(args.get(1, "by", "key")).equals("value") ? 1 : 0;
         List<Tuple> entries = new ArrayList<>();

@@ -70,7 +70,7 @@ final class Strftime {
             case 'n' -> "\n";
             case 't' -> "\t";
             case '%' -> "%";
-            default -> throw TemplateException.failed("strftime_now does not know %%%s", field);
+            default -> throw TemplateException.failed("strftime_now does not support %%%s", field);
         };
     }
 

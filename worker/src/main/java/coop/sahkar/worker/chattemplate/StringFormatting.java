@@ -30,7 +30,7 @@ final class StringFormatting {
         boolean isContainer =
                 args instanceof Map || (args instanceof List && !(args instanceof Tuple));
         if (next.hasNext() && !isContainer) {
-            throw TemplateException.failed("a format has fewer places than there are values");
+            throw TemplateException.failed("too many arguments for the format string");
         }
         return matcher.appendTail(text).toString();
     }
@@ -41,7 +41,7 @@ final class StringFormatting {
             return map.get(name);
         }
         if (name != null || !next.hasNext()) {
-            throw TemplateException.failed("a format has a place without a value");
+            throw TemplateException.failed("not enough arguments for the format string");
         }
         return next.next();
     }
@@ -77,7 +77,7 @@ final class StringFormatting {
                 int index = name.isEmpty() ? next++ : FormatSpec.parseInt(numbered ? name : "", 0);
                 Object found = numbered ? args.find(index, "") : args.named().get(name);
                 if (found == null) {
-                    throw TemplateException.failed("a format has a place without a value");
+                    throw TemplateException.failed("not enough arguments for the format string");
                 }
                 Object converted = "r".equals(matcher.group(2)) ? PythonText.repr(found) : found;
                 String spec = matcher.group(3) == null ? "" : matcher.group(3);
@@ -85,7 +85,7 @@ final class StringFormatting {
             } else if (matcher.group().length() == 2) {
                 value = matcher.group().substring(1);
             } else {
-                throw TemplateException.failed("a format has a brace that says nothing");
+                throw TemplateException.failed("unmatched brace in the format string");
             }
             matcher.appendReplacement(text, Matcher.quoteReplacement(value));
             budget.chargeText(text.length());

@@ -116,7 +116,7 @@ final class StringMethods {
     static Object call(String name, Object text, Arguments args, RenderBudget budget) {
         Function method = find(name, text, budget);
         if (method == null) {
-            throw TemplateException.failed("texts have no method '%s'", name);
+            throw TemplateException.failed("str has no method '%s'", name);
         }
         return method.call(args);
     }
@@ -147,7 +147,7 @@ final class StringMethods {
         int maxCount = args.integer(1, "maxsplit", -1);
         int splitsLeft = maxCount < 0 ? Integer.MAX_VALUE : maxCount;
         if (separator != null && separator.isEmpty()) {
-            throw TemplateException.failed("a text cannot be split at nothing");
+            throw TemplateException.failed("split: empty separator");
         }
         List<Object> parts = new ArrayList<>();
         String rest = text;
@@ -280,7 +280,7 @@ final class StringMethods {
 
     private static long requireFound(long position) {
         if (position < 0) {
-            throw TemplateException.failed("a text does not contain another");
+            throw TemplateException.failed("substring not found");
         }
         return position;
     }

@@ -57,8 +57,7 @@ public final class Template {
         try {
             return new Renderer(budget).render(statements, scope);
         } catch (StackOverflowError e) {
-            throw new TemplateException(
-                    TemplateException.Kind.ENDLESS, "its parts are nested too deeply");
+            throw new TemplateException(TemplateException.Kind.ENDLESS, "it is nested too deeply");
         }
     }
 
@@ -91,7 +90,7 @@ public final class Template {
         int to = args.integer(stopOnly ? 0 : 1, "stop", 0);
         int step = args.integer(2, "step", 1);
         if (step == 0) {
-            throw TemplateException.failed("a range goes on by 0");
+            throw TemplateException.failed("range step cannot be zero");
         }
         List<Object> numbers = new ArrayList<>();
         for (long i = from; step > 0 ? i < to : i > to; i += step) {

@@ -52,6 +52,6 @@ final class TokenReader {
 
     TemplateException unexpected(String expected) {
         return TemplateException.syntax(
-                current().line(), "%s is expected, not %s", expected, current().describe());
+                current().line(), "expected %s, found %s", expected, current().describe());
     }
 }

@@ -62,7 +62,7 @@ final class Values {
             case Undefined undefined -> throw undefined.failure();
             default ->
                     throw TemplateException.failed(
-                            "a text is expected, not %s %s", typeName(value), abbreviate(value));
+                            "expected a string, found %s %s", typeName(value), abbreviate(value));
         };
     }
 
@@ -74,8 +74,7 @@ final class Values {
             case Undefined undefined -> throw undefined.failure();
             default ->
                     throw TemplateException.failed(
-                            "a whole number is expected, not %s %s",
-                            typeName(value), abbreviate(value));
+                            "expected an integer, found %s %s", typeName(value), abbreviate(value));
         };
     }
 
@@ -90,7 +89,7 @@ final class Values {
             case Undefined undefined -> throw undefined.failure();
             default ->
                     throw TemplateException.failed(
-                            "a number is expected, not %s %s", typeName(value), abbreviate(value));
+                            "expected a number, found %s %s", typeName(value), abbreviate(value));
         };
     }
 

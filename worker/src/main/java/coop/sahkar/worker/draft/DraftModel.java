@@ -253,8 +253,8 @@ public final class DraftModel implements AutoCloseable {
                 if (stage.recurrent()) {
                     throw new StageException(
                             name
-                                    + " keeps a running state and cannot take a wrong guess back;"
-                                    + " take a draft model with attention in every block");
+                                    + " is a recurrent model and cannot roll back rejected draft tokens;"
+                                    + " use a draft model with attention in every layer");
                 }
                 int maxRows = Math.min(MAX_ROWS, stage.shape().maxRows());
                 BatchInput rows = new BatchInput(arena, maxRows, stage.shape().width());
@@ -266,9 +266,9 @@ public final class DraftModel implements AutoCloseable {
         } catch (StageException e) {
             ready.completeExceptionally(e);
         } catch (InterruptedException e) {
-            LOG.info("{}: interrupted, ends", name);
+            LOG.info("{}: interrupted, stopping", name);
         } catch (Throwable e) { // single handler for all internal errors
-            LOG.error("{}: the draft model failed; answers go on without it", name, e);
+            LOG.error("{}: the draft model failed; generations continue without it", name, e);
             if (!ready.completeExceptionally(e)) {
                 failure.complete(e);
             }
@@ -434,7 +434,7 @@ public final class DraftModel implements AutoCloseable {
         long closeMillis = time.stretch(CLOSE_TIMEOUT_MILLIS);
         try {
             if (!thread.join(Duration.ofMillis(closeMillis))) {
-                LOG.warn("{}: the draft model still computes after {} ms", name, closeMillis);
+                LOG.warn("{}: the draft model is still computing after {} ms", name, closeMillis);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -89,14 +89,14 @@ final class Admission {
         }
         return Problem.of(
                 Problem.Kind.PROTOCOL,
-                "Stage %d of the route was opened at a worker that holds blocks %s of %d."
+                "Stage %d of the route was opened on a worker that holds layers %s of %d."
                         .formatted(open.stage(), shape.span(), shape.blockCount()));
     }
 
     private Problem drainingProblem(RouteStage self) {
         return new Problem(
                 Problem.Kind.OVERLOADED,
-                "Worker %s is giving up blocks %s and takes no new sessions for them."
+                "Worker %s is draining layers %s and accepts no new sessions for them."
                         .formatted(self.workerId(), self.span()),
                 "",
                 limits.retryAfterMillis());

@@ -58,7 +58,7 @@ public record BatchPolicy(
                 || chunksPerStage < 1
                 || maxDrafts < 0
                 || maxDrafts > Limits.MAX_DRAFTS) {
-            throw new IllegalArgumentException("batch policy that contradicts itself");
+            throw new IllegalArgumentException("inconsistent batch policy");
         }
     }
 

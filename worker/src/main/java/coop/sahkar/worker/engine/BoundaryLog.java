@@ -45,7 +45,7 @@ final class BoundaryLog {
     /** Makes an unused log start at {@code position}; earlier positions will never be sent. */
     void beginAt(int position) {
         if (end != 0) {
-            throw new IllegalStateException("a log that has begun at " + start());
+            throw new IllegalStateException("the log already starts at " + start());
         }
         end = position;
     }

@@ -54,7 +54,7 @@ public record EngineLimits(
                 || retryAfterMillis < 0
                 || closeTimeoutMillis < 1
                 || timeoutFactor < 1) {
-            throw new IllegalArgumentException("engine limits that contradict each other");
+            throw new IllegalArgumentException("engine limits are out of range or inconsistent");
         }
     }
 

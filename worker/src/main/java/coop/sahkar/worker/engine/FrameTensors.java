@@ -70,7 +70,7 @@ final class FrameTensors {
                     .formatted(rows, frame.hidden().remaining(), width, bytes);
         }
         if (frame.drafts() > 0 && (!frame.wantToken() || frame.drafts() >= rows)) {
-            return "A frame of %d positions names %d of them as drafts, though it wants %s token."
+            return "A frame of %d positions marks %d of them as draft tokens and requests %s token."
                     .formatted(rows, frame.drafts(), frame.wantToken() ? "a" : "no");
         }
         for (int token : frame.tokens()) {

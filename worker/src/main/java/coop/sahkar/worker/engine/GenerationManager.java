@@ -47,7 +47,7 @@ final class GenerationManager {
         if (vocabulary == null || !Admission.serves(ticket, 0, shape)) {
             return Problem.of(
                     Problem.Kind.PROTOCOL,
-                    "The route begins with blocks %s of %d; this worker holds %s of %d."
+                    "The route starts with layers %s of %d; this worker holds %s of %d."
                             .formatted(
                                     ticket.head().span(),
                                     ticket.blockCount(),
@@ -57,13 +57,13 @@ final class GenerationManager {
         if (start.prompt().length == 0 || start.maxTokens() < 1) {
             return Problem.of(
                     Problem.Kind.INVALID_REQUEST,
-                    "A generation needs at least one token of prompt and one to generate.");
+                    "A generation needs at least one prompt token and one token to generate.");
         }
         int length = start.prompt().length + start.committed().length;
         if (start.prompt().length >= ticket.maxPositions() || length > ticket.maxPositions()) {
             return Problem.of(
                     Problem.Kind.CONTEXT_LENGTH_EXCEEDED,
-                    "The prompt has %d tokens; together with the answer %d are allowed."
+                    "The prompt has %d tokens; prompt and completion together may have %d."
                             .formatted(start.prompt().length, ticket.maxPositions()));
         }
         int size = vocabulary.size();
@@ -71,7 +71,7 @@ final class GenerationManager {
                 .anyMatch(token -> token < 0 || token >= size)) {
             return Problem.of(
                     Problem.Kind.INVALID_REQUEST,
-                    "A token is not in the vocabulary, which has %d.".formatted(size));
+                    "A token id is outside the vocabulary of %d tokens.".formatted(size));
         }
         return null;
     }
@@ -83,7 +83,7 @@ final class GenerationManager {
      */
     HeadGeneration createGeneration(GenerationStart start, int held, long nowNanos) {
         if (vocabulary == null) {
-            throw new IllegalStateException("a generation on a stage without a vocabulary");
+            throw new IllegalStateException("cannot generate on a stage without a vocabulary");
         }
         int stages = start.ticket().ticket().stages().size();
         int rows = start.prompt().length + start.committed().length - held;
@@ -180,7 +180,7 @@ final class GenerationManager {
         try {
             start.sink().onFailed(problem, "");
         } catch (RuntimeException e) {
-            LOG.error("a generation's sink threw while it was refused", e);
+            LOG.error("a generation's sink threw while being rejected", e);
         }
     }
 
@@ -208,7 +208,7 @@ final class GenerationManager {
         try {
             action.accept(generation);
         } catch (RuntimeException e) {
-            LOG.error("session {}: its sink threw; the generation is given up", session.id(), e);
+            LOG.error("session {}: its sink threw; cancelling the generation", session.id(), e);
             generation.cancel();
         }
     }

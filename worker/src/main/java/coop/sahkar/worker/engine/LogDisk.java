@@ -90,9 +90,9 @@ final class LogDisk {
     void markFailed(String reason) {
         if (failed.compareAndSet(false, true)) {
             LOG.warn(
-                    "Hidden states are not kept on disk from here on: {}. Repairs of long sessions"
-                            + " take longer. Make room in the worker's data folder and start it"
-                            + " again.",
+                    "Hidden states are no longer spilled to disk: {}. Repairs of long sessions"
+                            + " will take longer. Free space in the worker's data folder and restart"
+                            + " the worker.",
                     reason);
         }
     }

@@ -156,7 +156,7 @@ final class LogFile {
             if (page.matches(bytes)) {
                 return bytes.asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN);
             }
-            disk.markFailed("a page was read back changed");
+            disk.markFailed("checksum mismatch in a page");
         } catch (IOException e) {
             disk.markFailed(e.toString());
         }

@@ -114,7 +114,7 @@ public final class LogStorage implements AutoCloseable {
         writer.shutdown();
         try {
             if (!writer.awaitTermination(CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)) {
-                LOG.warn("the disk still writes after {} ms", CLOSE_TIMEOUT_MILLIS);
+                LOG.warn("the log writer is still busy after {} ms", CLOSE_TIMEOUT_MILLIS);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -136,7 +136,8 @@ final class RouteRepairer {
     static Problem lostProblem(String workerId, String reason) {
         return Problem.of(
                 Problem.Kind.WORKER_LOST,
-                "Worker %s was lost: %s. Another route may have room.".formatted(workerId, reason));
+                "Worker %s was lost: %s. Another route may have capacity."
+                        .formatted(workerId, reason));
     }
 
     private void apply(StageSession session, RouteRepair.Action step, long nowNanos) {
@@ -144,7 +145,7 @@ final class RouteRepairer {
             case RouteRepair.NoAction _ -> {}
             case RouteRepair.RequestRoute(SealedTicket newest, Set<String> lost, Problem cause) -> {
                 LOG.info(
-                        "session {}: asks for a route without {}: {}",
+                        "session {}: requesting a route without {}: {}",
                         session.id(),
                         lost,
                         cause.message());
@@ -222,7 +223,8 @@ final class RouteRepairer {
         Ticket old = previous.ticket();
         HeadGeneration generation = session.generation();
         if (generation == null) {
-            throw new IllegalStateException("a route is repaired where no generation runs");
+            throw new IllegalStateException(
+                    "cannot repair the route of a session without a generation");
         }
         CachedPrefix retention = session.retention().withPositions(generation.fixedPositions());
         boolean hasLeavingWorker =
@@ -234,7 +236,8 @@ final class RouteRepairer {
                         next, 0, session.sampling(), retention, hasLeavingWorker ? previous : null);
         scheduler.remove(session);
         if (!table.reroute(session, open)) {
-            throw new IllegalStateException("the next route of a session needs more room");
+            throw new IllegalStateException(
+                    "the session's new route needs more KV cache than is free");
         }
         meter.repairs.incrementAndGet();
         generations.withGeneration(

@@ -63,18 +63,17 @@ final class SessionTable {
         if (ticket.maxPositions() > shape.kvCells()) {
             return Problem.of(
                     Problem.Kind.CONTEXT_LENGTH_EXCEEDED,
-                    "The session needs room for %d positions; worker %s has %d in all."
+                    "The session needs %d tokens of KV cache; worker %s has %d in total."
                             .formatted(ticket.maxPositions(), worker, shape.kvCells()));
         }
         if (ticket.maxPositions() > free) {
             return overloaded(
-                    "Worker %s has room for %d positions and the session needs %d."
+                    "Worker %s has %d tokens of KV cache free and the session needs %d."
                             .formatted(worker, free, ticket.maxPositions()));
         }
         if (sessions.size() >= shape.maxSequences()) {
             return overloaded(
-                    "Worker %s runs %d sessions, the most it can."
-                            .formatted(worker, sessions.size()));
+                    "Worker %s is at its limit of %d sessions.".formatted(worker, sessions.size()));
         }
         return null;
     }

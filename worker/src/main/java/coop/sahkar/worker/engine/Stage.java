@@ -79,7 +79,7 @@ public interface Stage extends AutoCloseable {
      * @throws IllegalStateException if it is not available
      */
     default MemorySegment embedding(int row) {
-        throw new IllegalStateException("this stage hands out no embeddings");
+        throw new IllegalStateException("this stage does not support embeddings");
     }
 
     /**

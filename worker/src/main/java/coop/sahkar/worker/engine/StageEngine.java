@@ -185,11 +185,11 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             failure = String.valueOf(e.getMessage());
             failLoading(e);
         } catch (InterruptedException e) {
-            LOG.info("{}: interrupted, ends", name);
+            LOG.info("{}: interrupted, stopping", name);
         } catch (Throwable e) { // single handler for all internal errors
             LOG.error("{}: the engine failed", name, e);
             finalState = EngineState.FAILED;
-            failure = "The stage engine met a fault of ours: " + e + ". See the worker's log.";
+            failure = "Internal error in the stage engine: " + e + ". See the worker's log.";
             failLoading(e);
         }
         rejectPending(finalState);
@@ -235,7 +235,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             core.failAll(problem);
         } catch (RuntimeException e) {
             // Must not mask the original failure.
-            LOG.error("{}: some sessions could not be told of the end", name, e);
+            LOG.error("{}: could not notify some sessions of the shutdown", name, e);
         }
     }
 

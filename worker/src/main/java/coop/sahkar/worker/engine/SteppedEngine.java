@@ -191,7 +191,7 @@ public final class SteppedEngine extends EngineInbox {
         try {
             mailbox.take(core.waitingRows(), 0).forEach(event -> event.dispatch(core));
         } catch (InterruptedException e) {
-            throw new IllegalStateException("nobody waits here", e);
+            throw new IllegalStateException("unexpected interrupt: this call never blocks", e);
         }
         long now = nanoClock.getAsLong();
         if (now - lastTickNanos >= TimeUnit.MILLISECONDS.toNanos(TICK_MILLIS)) {

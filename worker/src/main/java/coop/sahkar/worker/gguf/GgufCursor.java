@@ -158,8 +158,7 @@ final class GgufCursor {
         require(bytes, description);
         if (bytes > maxBytes) {
             throw corrupt(
-                    "%s has %d bytes; at most %d are taken"
-                            .formatted(description, bytes, maxBytes));
+                    "%s has %d bytes; the limit is %d".formatted(description, bytes, maxBytes));
         }
         return bytes;
     }

@@ -11,7 +11,7 @@ public final class GgufException extends IOException {
     @Serial private static final long serialVersionUID = 1L;
 
     /** Appended to messages about a corrupt or malformed file. */
-    static final String REMEDY = "; fetch it again, or take another file of that model";
+    static final String REMEDY = "; download it again, or use another file of that model";
 
     private final boolean truncated;
 

@@ -81,7 +81,7 @@ public final class GgufFile implements AutoCloseable {
                         .filter(found -> found.count() == count)
                         .orElseThrow(() ->
                                 new GgufException(
-                                        "%s is one of %d files of a model, and its name does not say so; call them NAME-00001-of-%05d.gguf and so on"
+                                        "%s is one of %d files of a split model, but its name lacks the part number; name them NAME-00001-of-%05d.gguf and so on"
                                                 .formatted(path, count, count)));
         List<Path> paths = new ArrayList<>();
         List<String> missing = new ArrayList<>();
@@ -92,7 +92,7 @@ public final class GgufFile implements AutoCloseable {
         }
         if (!missing.isEmpty()) {
             throw new GgufException(
-                    "%s is part %d of a model in %d files; fetch those that are not beside it: %s"
+                    "%s is part %d of a model in %d files; download the missing parts into the same folder: %s"
                             .formatted(path, name.number(), count, String.join(", ", missing)));
         }
         List<MappedPart> parts = new ArrayList<>();
@@ -167,7 +167,7 @@ public final class GgufFile implements AutoCloseable {
             }
             offset -= part.data().byteSize();
         }
-        throw new IllegalArgumentException(tensor.name() + " is of another file");
+        throw new IllegalArgumentException(tensor.name() + " belongs to another file");
     }
 
     /** Reads all tensor data and returns a summary of each tensor, in the file's order. */

@@ -65,7 +65,7 @@ public record GgufModel(
             for (GgufTensor tensor : part.header().tensors()) {
                 if (!names.add(tensor.name())) {
                     throw new GgufException(
-                            "%s: the tensor %s stands in an earlier part, too; the parts are not of one model"
+                            "%s: the tensor %s also appears in an earlier part; the parts belong to different models"
                                     .formatted(part.name(), GgufCursor.sanitize(tensor.name())));
                 }
                 tensors.add(tensor.shiftedBy(start));
@@ -75,7 +75,7 @@ public record GgufModel(
         long declared = first.metadata().integer(TENSORS_KEY).orElse(tensors.size());
         if (declared != tensors.size()) {
             throw new GgufException(
-                    "%s promises %d tensors, and its parts have %d; fetch them again"
+                    "%s declares %d tensors, but its parts have %d; download them again"
                             .formatted(displayName, declared, tensors.size()));
         }
         return new GgufModel(
@@ -147,7 +147,7 @@ public record GgufModel(
         long number = metadata.integer(NUMBER_KEY).orElse(0);
         if (partCount(part.header()) != count || number != index) {
             throw new GgufException(
-                    "%s says that it is part %d of %d, and stands where part %d of %d should; give the files their own names back"
+                    "%s is part %d of %d, but is named as part %d of %d; restore the original file names"
                             .formatted(
                                     part.name(),
                                     number + 1,

@@ -50,7 +50,7 @@ final class GgufReader {
      *
      * @param start the file's first bytes
      * @param fileBytes the size of the whole file
-     * @throws GgufException if the prefix is {@linkplain GgufException#truncated() too short} or
+     * @throws GgufException if the prefix is {@linkplain GgufException#isTruncated() too short} or
      *     the header is invalid
      */
     static GgufHeader read(MemorySegment start, long fileBytes, String file) throws GgufException {
@@ -63,7 +63,7 @@ final class GgufReader {
         long pairCount = cursor.count(MIN_PAIR_BYTES, "metadata keys");
         if (tensorCount > Limits.MAX_TENSORS) {
             throw cursor.corrupt(
-                    "it claims %d tensors; at most %d are taken"
+                    "it claims %d tensors; the limit is %d"
                             .formatted(tensorCount, Limits.MAX_TENSORS));
         }
         long metadataOffset = cursor.position();
@@ -93,7 +93,7 @@ final class GgufReader {
         }
         if (version != 2 && version != 3) {
             throw cursor.corrupt(
-                    "it is of version %s, and versions 2 and 3 are read"
+                    "it has version %s; only versions 2 and 3 are supported"
                             .formatted(Integer.toUnsignedString(version)));
         }
         return version;
@@ -123,7 +123,7 @@ final class GgufReader {
         for (int i = 0; i < count; i++) {
             GgufTensor tensor = tensor();
             if (!names.add(tensor.name())) {
-                throw cursor.corrupt("the tensor " + tensor.name() + " stands in it twice");
+                throw cursor.corrupt("the tensor " + tensor.name() + " appears twice");
             }
             tensors.add(tensor);
         }
@@ -177,7 +177,7 @@ final class GgufReader {
             long offset = tensor.offset();
             if (offset < 0 || offset % alignment != 0) {
                 throw cursor.corrupt(
-                        "the tensor %s lies at offset %s, which is no multiple of %d"
+                        "the tensor %s is at offset %s, which is not a multiple of %d"
                                 .formatted(
                                         tensor.name(), Long.toUnsignedString(offset), alignment));
             }

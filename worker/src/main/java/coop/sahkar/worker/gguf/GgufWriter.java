@@ -105,7 +105,7 @@ public final class GgufWriter {
                 return;
             }
             if (buffer.hasRemaining()) {
-                throw new IOException("the data of " + tensor.name() + " came short");
+                throw new IOException("the data of " + tensor.name() + " is incomplete");
             }
             writeFully(channel, buffer.flip(), tensor.offset() + offset);
             offset += part;

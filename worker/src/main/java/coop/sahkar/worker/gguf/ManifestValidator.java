@@ -84,7 +84,7 @@ public final class ManifestValidator {
     private void checkKeyValues(KeyValueSection section) throws GgufException {
         rejectIf(
                 manifest.ggufVersion() != 2 && manifest.ggufVersion() != 3,
-                "it is of GGUF version %d, and versions 2 and 3 are read"
+                "it has GGUF version %d; only versions 2 and 3 are supported"
                         .formatted(manifest.ggufVersion()));
         rejectIf(
                 manifest.metadata().keys().stream().anyMatch(ModelManifest::isTokenizerKey),
@@ -102,7 +102,7 @@ public final class ManifestValidator {
         String label = "the tensor " + GgufCursor.sanitize(tensor.name());
         rejectIf(
                 tensor.name().getBytes(StandardCharsets.UTF_8).length > GgufTensor.MAX_NAME_BYTES,
-                label + " has a name longer than ggml takes");
+                label + " has a name longer than ggml allows");
         rejectIf(
                 tensor.shape().isEmpty() || tensor.shape().size() > GgufTensor.MAX_DIMENSIONS,
                 label + " must have 1 to 4 dimensions");
@@ -126,9 +126,7 @@ public final class ManifestValidator {
     private void checkNamesAndRanges() throws GgufException {
         Set<String> names = new HashSet<>();
         for (TensorEntry tensor : manifest.tensors()) {
-            rejectIf(
-                    !names.add(tensor.name()),
-                    "the tensor " + tensor.name() + " stands in it twice");
+            rejectIf(!names.add(tensor.name()), "the tensor " + tensor.name() + " appears twice");
         }
         List<TensorEntry> sorted = new ArrayList<>(manifest.tensors());
         sorted.sort(Comparator.comparingLong(TensorEntry::offset));
@@ -149,7 +147,7 @@ public final class ManifestValidator {
         long declared = manifest.metadata().integer(GgufModel.COUNT_KEY).orElse(1);
         rejectIf(
                 declared != parts.size(),
-                "it is one part of a model in several files, and the lengths of %d are told, not %d"
+                "it describes a split model but lists the sizes of %d files instead of %d"
                         .formatted(parts.size(), declared));
         NavigableSet<Long> ends = new TreeSet<>();
         long end = 0;
@@ -168,8 +166,7 @@ public final class ManifestValidator {
             Long next = ends.higher(tensor.offset());
             rejectIf(
                     tensor.bytes() > 0 && (next == null || tensor.offset() + tensor.bytes() > next),
-                    "the tensor %s lies in two files"
-                            .formatted(GgufCursor.sanitize(tensor.name())));
+                    "the tensor %s spans two files".formatted(GgufCursor.sanitize(tensor.name())));
         }
     }
 
@@ -187,7 +184,7 @@ public final class ManifestValidator {
                             : shape.allowsGlobalTensor(tensor.name());
             rejectIf(
                     !known,
-                    "the tensor %s has no place in a model of %d blocks of the architecture %s"
+                    "the tensor %s does not belong in a model with %d layers and the architecture %s"
                             .formatted(
                                     GgufCursor.sanitize(tensor.name()),
                                     shape.blockCount(),
@@ -234,7 +231,7 @@ public final class ManifestValidator {
             for (List<String> alternatives : architecture.blockTensors()) {
                 rejectIf(
                         alternatives.stream().noneMatch(blocks.get(block)::contains),
-                        "block %d has no tensor %s"
+                        "layer %d has no tensor %s"
                                 .formatted(block, String.join(" or ", alternatives)));
             }
         }
@@ -244,7 +241,7 @@ public final class ManifestValidator {
                     tensor.isPresent()
                             && (tensor.get().shape().size() != 2
                                     || tensor.get().shape().getFirst() != shape.width()),
-                    "the tensor %s is no matrix %d wide".formatted(matrix, shape.width()));
+                    "the tensor %s is not a matrix of width %d".formatted(matrix, shape.width()));
         }
     }
 
@@ -285,7 +282,7 @@ public final class ManifestValidator {
     private void requireEqual(String field, Object declared, Object derived) throws GgufException {
         rejectIf(
                 !declared.equals(derived),
-                "it says %s %s, and its contents give %s"
+                "it declares %s %s, but its contents give %s"
                         .formatted(field, GgufCursor.sanitize(declared.toString()), derived));
     }
 

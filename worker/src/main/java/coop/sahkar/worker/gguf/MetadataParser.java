@@ -34,7 +34,7 @@ final class MetadataParser {
     static Metadata read(GgufCursor cursor, long count) throws GgufException {
         if (count > MAX_KEYS) {
             throw cursor.corrupt(
-                    "it claims %d metadata keys; at most %d are taken".formatted(count, MAX_KEYS));
+                    "it claims %d metadata keys; the limit is %d".formatted(count, MAX_KEYS));
         }
         MetadataParser parser = new MetadataParser(cursor);
         for (long i = 0; i < count; i++) {
@@ -70,7 +70,7 @@ final class MetadataParser {
         }
         Metadata.Entry entry = new Metadata.Entry(type, (int) valueStart, (int) valueEnd);
         if (entries.putIfAbsent(key, entry) != null) {
-            throw cursor.corrupt("the metadata key " + key + " stands in it twice");
+            throw cursor.corrupt("the metadata key " + key + " appears twice");
         }
     }
 

@@ -92,7 +92,7 @@ record ModelShape(
             int context = requireInt("context_length", Integer.MAX_VALUE);
             if (blocks < architecture.grain()) {
                 throw unsupported(
-                        "a %s of fewer than %d blocks cannot be computed; take a larger one"
+                        "a %s model with fewer than %d layers is not supported; use a larger one"
                                 .formatted(id, architecture.grain()));
             }
             checkPoolingType();
@@ -112,7 +112,8 @@ record ModelShape(
         private int mtpBlocks(int totalBlocks) throws GgufException {
             long count = metadata.integer(prefix + ShardMetadata.MTP_LAYERS_KEY).orElse(0);
             if (count < 0 || count >= totalBlocks) {
-                throw invalid("all of its blocks are said to predict several tokens");
+                throw invalid(
+                        "its metadata has an invalid number of multi-token prediction layers");
             }
             return (int) count;
         }
@@ -121,16 +122,16 @@ record ModelShape(
             String type = metadata.text("general.type").orElse("");
             if (type.equals("imatrix")) {
                 throw unsupported(
-                        "it has statistics for quantizing a model; take that model's own file, whose name has no imatrix in it");
+                        "it is an importance matrix for quantization; use the model's own file, without imatrix in its name");
             }
             Optional<String> id = metadata.text("general.architecture");
             if (id.isEmpty()) {
                 throw unsupported(
-                        "it has no general.architecture, so it is not a language model; take the file of one");
+                        "it has no general.architecture, so it is not a language model; use a language model's file");
             }
             if (type.equals("adapter")) {
                 throw unsupported(
-                        "it is an adapter for another model; take that model, or one that it was merged into");
+                        "it is an adapter for another model; use the base model, or one with the adapter merged in");
             }
             return id.get();
         }
@@ -190,9 +191,9 @@ record ModelShape(
             long pooling = metadata.integer(prefix + "pooling_type").orElse(POOLING_NONE);
             if (pooling != POOLING_NONE && pooling != POOLING_LAST) {
                 throw unsupported(
-                        "it makes embeddings of all tokens together (%spooling_type is %d), and only"
+                        "it pools embeddings over all tokens (%spooling_type is %d), but only"
                                         .formatted(prefix, pooling)
-                                + " that of the last token can be had here; take an embedding model of"
+                                + " last-token pooling is supported; use an embedding model with"
                                 + " the architecture qwen3");
             }
         }
@@ -227,7 +228,7 @@ record ModelShape(
                     metadata.integer(prefix + "attention.value_length" + keySuffix)
                             .orElse(fallback);
             if (key < 0 || value < 0 || Math.max(key, value) > Limits.MAX_WIDTH) {
-                throw invalid("the length of its attention's keys or values is absurd");
+                throw invalid("its attention key or value length is out of range");
             }
             return (hasKey("attention.key_length_mla") ? key : key + value) * F16_BYTES;
         }
@@ -259,7 +260,7 @@ record ModelShape(
             boolean outOfRange = values.stream().anyMatch(value -> value < 0 || value > MAX_HEADS);
             if (outOfRange || values.size() != blocks || Collections.max(values) == 0) {
                 throw invalid(
-                        "%s is missing, absurd or not given for each of its %d blocks"
+                        "%s is missing, out of range or not given for each of its %d layers"
                                 .formatted(prefix + key, blocks));
             }
             return values;
@@ -268,7 +269,8 @@ record ModelShape(
         private int requireInt(String key, int max) throws GgufException {
             long value = metadata.integer(prefix + key).orElse(-1);
             if (value < 1 || value > max) {
-                throw invalid("%s must be there and from 1 to %d".formatted(prefix + key, max));
+                throw invalid(
+                        "%s must be present and between 1 and %d".formatted(prefix + key, max));
             }
             return (int) value;
         }

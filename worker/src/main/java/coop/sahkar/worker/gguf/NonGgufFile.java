@@ -12,29 +12,29 @@ final class NonGgufFile {
     static final int PREFIX_BYTES = 32;
 
     private static final String MODEL_HINT =
-            "name a file that ends in .gguf, or a model of a hub, such as hf.co/USER/REPO:Q4_K_M";
+            "give a .gguf file or a hub model, such as hf.co/USER/REPO:Q4_K_M";
 
     private static final String CONVERT_HINT =
-            "take it in GGUF: hubs have most models in that form, too, and convert_hf_to_gguf.py of"
-                    + " llama.cpp makes it";
+            "use a GGUF version: download one from a hub, or create it with convert_hf_to_gguf.py from"
+                    + " llama.cpp";
 
     private static final Map<String, String> MESSAGE_BY_MAGIC = new LinkedHashMap<>();
 
     static {
         MESSAGE_BY_MAGIC.put(
                 "version https://git-lfs",
-                "git lfs has left a note there in place of it; run 'git lfs pull' in that folder");
+                "it is a Git LFS pointer; run 'git lfs pull' in that folder");
         MESSAGE_BY_MAGIC.put(
                 "<",
-                "it is a web page; fetch the file itself, whose address has /resolve/ where the page's has"
+                "it is a web page; download the file itself, whose URL has /resolve/ instead of"
                         + " /blob/");
         MESSAGE_BY_MAGIC.put(
                 "\0\5\26\7",
-                "it is a metadata file of macOS; name the file without the leading \"._\"");
-        MESSAGE_BY_MAGIC.put("PK", "it is a model of PyTorch, or an archive; " + CONVERT_HINT);
+                "it is a macOS metadata file; use the file without the leading \"._\"");
+        MESSAGE_BY_MAGIC.put("PK", "it is a PyTorch model or an archive; " + CONVERT_HINT);
         for (String magic : List.of("tjgg", "fmgg", "lmgg", "algg")) {
             MESSAGE_BY_MAGIC.put(
-                    magic, "it is in a format older than GGUF; take a newer file of that model");
+                    magic, "it is in a format older than GGUF; use a newer file of that model");
         }
         for (String magic : List.of("\u001f\u008b", "(\u00b5/\u00fd", "\u00fd7zXZ", "7z")) {
             MESSAGE_BY_MAGIC.put(magic, "it is compressed; unpack it first");
@@ -52,15 +52,15 @@ final class NonGgufFile {
             }
         }
         if (text.startsWith("{\"", Long.BYTES)) { // the JSON header follows its 8-byte length
-            return "it is a model in safetensors; " + CONVERT_HINT;
+            return "it is a safetensors model; " + CONVERT_HINT;
         }
         if (text.chars().allMatch(c -> c == 0)) {
-            return "nothing is written at its beginning, as in a download that did not end; fetch it again";
+            return "it starts with zeros, as an incomplete download does; download it again";
         }
         boolean printable =
                 text.chars().allMatch(c -> (c >= ' ' && c <= '~') || c == '\n' || c == '\r');
         return printable
-                ? "it is a text that begins with \"%s\"; "
+                ? "it is a text file that begins with \"%s\"; "
                                 .formatted(text.lines().findFirst().orElse(""))
                         + MODEL_HINT
                 : "it does not begin with the letters GGUF; " + MODEL_HINT;

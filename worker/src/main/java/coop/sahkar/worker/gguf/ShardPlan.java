@@ -50,7 +50,7 @@ public final class ShardPlan {
             throws GgufException {
         if (!manifest.splitPoints().allow(span)) {
             throw new GgufException(
-                    "%s has %d blocks and is cut at multiples of %d, no part smaller; not at %s"
+                    "%s has %d layers and can only be split at multiples of %d, with no smaller span; %s is not valid"
                             .formatted(
                                     manifest.shortId(),
                                     manifest.blockCount(),

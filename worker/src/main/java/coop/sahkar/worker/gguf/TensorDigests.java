@@ -44,7 +44,7 @@ final class TensorDigests {
             }
             return summaries;
         } catch (ExecutionException e) {
-            throw new IOException("digesting " + file.path() + " failed: " + e.getMessage(), e);
+            throw new IOException("hashing " + file.path() + " failed: " + e.getMessage(), e);
         } finally {
             executor.shutdownNow();
             executor.close();
@@ -56,7 +56,7 @@ final class TensorDigests {
         MemorySegment data = file.data(tensor);
         for (long offset = 0; offset < tensor.bytes(); offset += CHUNK_BYTES) {
             if (Thread.interrupted()) {
-                throw new InterruptedException("digesting was given up");
+                throw new InterruptedException("hashing was interrupted");
             }
             long length = Math.min(CHUNK_BYTES, tensor.bytes() - offset);
             scan.update(data.asSlice(offset, length).asByteBuffer());

@@ -140,7 +140,7 @@ public enum TensorType {
         long bytes = Math.multiplyExact(shape.getFirst() / blockElements, (long) blockBytes);
         for (long rows : shape.subList(1, shape.size())) {
             if (rows <= 0) {
-                throw new ArithmeticException("a dimension of " + rows);
+                throw new ArithmeticException("invalid dimension " + rows);
             }
             bytes = Math.multiplyExact(bytes, rows);
         }

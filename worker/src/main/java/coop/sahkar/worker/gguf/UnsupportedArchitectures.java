@@ -16,7 +16,7 @@ final class UnsupportedArchitectures {
 
     static {
         register(
-                "it keeps a recurrent state, which cannot be taken back to an earlier position",
+                "its recurrent state cannot be rolled back to an earlier position",
                 "one of the architectures qwen3, qwen3moe or glm4moe",
                 Set.of(
                         "mamba",
@@ -30,8 +30,8 @@ final class UnsupportedArchitectures {
                         "plamo2",
                         "kimi-linear"));
         register(
-                "it makes embeddings of all tokens together",
-                "an embedding model of the architecture qwen3",
+                "it pools embeddings over all tokens",
+                "an embedding model with the architecture qwen3",
                 Set.of(
                         "bert",
                         "modern-bert",
@@ -43,21 +43,21 @@ final class UnsupportedArchitectures {
                         "jina-bert-v3",
                         "gemma-embedding",
                         "llama-embed"));
-        register("it has an encoder beside its decoder", SUGGESTION, Set.of("t5", "t5encoder"));
+        register("it is an encoder-decoder model", SUGGESTION, Set.of("t5", "t5encoder"));
         register(
-                "it writes all tokens at once",
+                "it is a diffusion model that generates all tokens at once",
                 SUGGESTION,
                 Set.of("dream", "llada", "llada-moe", "rnd1"));
         register(
-                "it only sees pictures or hears for another model",
-                "that model's own file, whose name has no mmproj in it",
+                "it is a vision or audio encoder for another model",
+                "that model's own file, without mmproj in its name",
                 Set.of("clip"));
         register(
                 "it only drafts tokens from another model's hidden states",
                 "that model's own file",
                 DRAFT_HEADS);
         register(
-                "it makes pictures or films, and pools make text",
+                "it generates images or video, and pools generate text",
                 SUGGESTION,
                 Set.of("flux", "sd1", "sd3", "sdxl", "qwen_image", "wan", "ltxv"));
     }
@@ -65,14 +65,15 @@ final class UnsupportedArchitectures {
     private UnsupportedArchitectures() {}
 
     private static void register(String reason, String alternative, Set<String> architectures) {
-        architectures.forEach(id -> REASONS.put(id, reason + "; take " + alternative));
+        architectures.forEach(id -> REASONS.put(id, reason + "; use " + alternative));
     }
 
     /** Explains why {@code architecture} is not supported, and what to use instead. */
     static String explain(String architecture) {
         String reason =
                 REASONS.getOrDefault(
-                        architecture, "nobody has tried them with a pool; take " + SUGGESTION);
-        return "models of the architecture %s are not served: %s".formatted(architecture, reason);
+                        architecture, "they are untested in a pool; use " + SUGGESTION);
+        return "models with the architecture %s are not supported: %s"
+                .formatted(architecture, reason);
     }
 }

@@ -29,7 +29,7 @@ public final class ChatTemplate {
     private static final int MAX_RENDERED_CHARS = 2 * Limits.MAX_PROMPT_BYTES;
 
     private static final String NO_TEMPLATE_MESSAGE =
-            "This model has no chat template, as models have none that only continue texts. Use"
+            "This model has no chat template, which is typical of base models. Use"
                     + " plain completions, or publish it with a template.";
 
     static final LocalDateTime PROBE_TIME = LocalDateTime.of(2026, 1, 2, 3, 4);
@@ -158,7 +158,7 @@ public final class ChatTemplate {
             return Optional.of(problem);
         }
         if (plain instanceof Rendered(String text, _, _) && !text.contains(PROBE.content())) {
-            return Optional.of(problem(unusableMessageFor("it leaves out what the user says")));
+            return Optional.of(problem(unusableMessageFor("it omits the user's message")));
         }
         for (List<ChatTurn> turns :
                 List.of(List.of(system, PROBE), List.of(PROBE, assistant, PROBE))) {

@@ -40,7 +40,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         if (chat.getContinuesLast() && (count == 1 || !isContinuable(turns.getLast()))) {
             throw rejected(
                     "messages",
-                    "Only a text of the assistant behind other messages can be continued.");
+                    "Only an assistant text message that follows other messages can be continued.");
         }
         RejectedRequestException.checkSize(bytes, "messages");
         checkToolLimits(chat.getToolsList());
@@ -63,7 +63,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         if (message.getCallsCount() > Limits.MAX_CALLS) {
             throw rejected(
                     "messages[" + index + "].tool_calls",
-                    "messages[%d].tool_calls may hold %d calls."
+                    "messages[%d].tool_calls may hold at most %d calls."
                             .formatted(index, Limits.MAX_CALLS));
         }
         return new ChatTurn(
@@ -101,7 +101,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         if (tools.size() > Limits.MAX_TOOLS || bytes > Limits.MAX_TOOLS_BYTES) {
             throw rejected(
                     "tools",
-                    "tools may hold %d functions of %d bytes together."
+                    "tools may hold at most %d functions with a total of %d bytes."
                             .formatted(Limits.MAX_TOOLS, Limits.MAX_TOOLS_BYTES));
         }
     }
@@ -117,7 +117,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         if (values.size() > MAX_VALUES || bytes > MAX_VALUE_BYTES) {
             throw rejected(
                     "chat_template_kwargs",
-                    "chat_template_kwargs may hold %d values of %d bytes together."
+                    "chat_template_kwargs may hold at most %d values with a total of %d bytes."
                             .formatted(MAX_VALUES, MAX_VALUE_BYTES));
         }
         return values;

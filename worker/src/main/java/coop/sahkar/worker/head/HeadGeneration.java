@@ -204,7 +204,7 @@ public final class HeadGeneration {
             fail(
                     Problem.of(
                             Problem.Kind.PROTOCOL,
-                            "Worker %s chose token %d, which a vocabulary of %d does not have."
+                            "Worker %s sampled token %d, which is outside the vocabulary of %d tokens."
                                     .formatted(tail, token, vocabulary.size())),
                     tail);
             return;

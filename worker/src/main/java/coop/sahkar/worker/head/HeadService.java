@@ -242,13 +242,13 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     private Problem spanNotServed(Ticket ticket) {
         return Problem.of(
                 Problem.Kind.MODEL_INCOMPLETE,
-                "Worker %s does not serve blocks %s of model %s now; ask for a new route."
+                "Worker %s does not currently serve layers %s of model %s; request a new route."
                         .formatted(workerId, ticket.head().span(), ticket.modelId()));
     }
 
     private Problem overloaded() {
         return Problem.of(
                 Problem.Kind.OVERLOADED,
-                "Worker %s has more to do than it takes; try again later.".formatted(workerId));
+                "Worker %s is overloaded; try again later.".formatted(workerId));
     }
 }

@@ -184,11 +184,10 @@ record PreparedRequest(
                     case TOKENS -> new Prompt(tokenIds(request.getTokens().getTokensList()), false);
                     case CHAT -> tokenizeChat(request, model, now, addGenerationPrompt);
                     case INPUT_NOT_SET ->
-                            throw rejected("prompt", "Give a prompt, or the messages of a chat.");
+                            throw rejected("prompt", "Provide a prompt or chat messages.");
                 };
         if (prompt.tokens().length == 0) {
-            throw rejected(
-                    "prompt", "The prompt is empty and the model has no token to begin with.");
+            throw rejected("prompt", "The prompt is empty and the model has no BOS token.");
         }
         return prompt;
     }
@@ -288,7 +287,8 @@ record PreparedRequest(
             tokens[i] = run.getCommitted(i);
             if (tokens[i] < 0 || tokens[i] >= vocabulary.size()) {
                 throw rejected(
-                        "committed", "committed names a token which the model does not have.");
+                        "committed",
+                        "committed contains a token that is not in the model's vocabulary.");
             }
         }
         return tokens;

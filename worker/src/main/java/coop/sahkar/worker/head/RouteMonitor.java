@@ -256,8 +256,7 @@ public final class RouteMonitor {
                 ? HEALTHY
                 : new Lost(
                         List.of(worst),
-                        "takes %d times as long as it used to"
-                                .formatted(Math.round(worstSlowdown)));
+                        "is %d times slower than usual".formatted(Math.round(worstSlowdown)));
     }
 
     private Verdict diagnoseLinks(long nowNanos) {
@@ -283,10 +282,10 @@ public final class RouteMonitor {
     private Lost blameBrokenLink(int fault) {
         if (fault == lastUnreachableStage && fault > 1) {
             lastUnreachableStage = NO_STAGE;
-            return new Lost(List.of(fault - 1), "sends what nobody behind it gets");
+            return new Lost(List.of(fault - 1), "cannot reach any downstream stage");
         }
         lastUnreachableStage = fault;
-        return new Lost(List.of(fault), "gets nothing from the stage before it");
+        return new Lost(List.of(fault), "receives nothing from the upstream stage");
     }
 
     private boolean canBackOff() {

@@ -15,7 +15,7 @@ public interface RouteProvider {
                             new RerouteResult.Rejected(
                                     Problem.of(
                                             Problem.Kind.MODEL_INCOMPLETE,
-                                            "No coordinator is known that could find one.")));
+                                            "No coordinator is known that could find a new route.")));
 
     /**
      * Requests the route that succeeds {@code newest}. Must not block.

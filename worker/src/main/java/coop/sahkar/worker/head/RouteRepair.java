@@ -193,9 +193,7 @@ public final class RouteRepair {
                     nowNanos - timerNanos < timeoutFactor * REPLY_TIMEOUT_NANOS
                             ? NO_ACTION
                             : onNoRoute(
-                                    Problem.of(
-                                            Problem.Kind.NOT_LEADER,
-                                            "No coordinator has answered."),
+                                    Problem.of(Problem.Kind.NOT_LEADER, "No coordinator replied."),
                                     nowNanos);
             case BACKING_OFF -> nowNanos - timerNanos < 0 ? NO_ACTION : requestRoute(nowNanos);
         };

@@ -77,7 +77,7 @@ final class TokenizerService {
             throw rejected(
                     Problem.inField(
                             field,
-                            "%s has %d bytes; at most %d are cut into tokens at once."
+                            "%s has %d bytes; at most %d can be tokenized at once."
                                     .formatted(field, bytes, Limits.MAX_TOKENIZE_BYTES)));
         }
     }
@@ -91,7 +91,7 @@ final class TokenizerService {
                     throw rejected(
                             Problem.inField(
                                     "tokens",
-                                    "tokens names %s; the model has %d."
+                                    "tokens contains %s, but the vocabulary has only %d tokens."
                                             .formatted(
                                                     Integer.toUnsignedString(token),
                                                     vocabulary.size())));
@@ -101,7 +101,7 @@ final class TokenizerService {
                     throw rejected(
                             Problem.inField(
                                     "tokens",
-                                    "tokens stand for more than %d bytes of text."
+                                    "tokens decode to more than %d bytes of text."
                                             .formatted(Limits.MAX_TOKENIZE_BYTES)));
                 }
             }
@@ -128,7 +128,7 @@ final class TokenizerService {
     private static Problem headNotServed(Ticket ticket) {
         return Problem.of(
                 Problem.Kind.MODEL_INCOMPLETE,
-                "Worker %s does not serve the head of model %s now; ask again."
+                "Worker %s does not currently serve the head of model %s; try again."
                         .formatted(ticket.head().workerId(), ticket.modelId()));
     }
 

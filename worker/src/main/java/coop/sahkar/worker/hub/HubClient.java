@@ -63,7 +63,7 @@ public final class HubClient {
         Optional<HubFile> withoutSize = files.stream().filter(file -> file.bytes() < 1).findFirst();
         if (withoutSize.isPresent()) {
             throw new HubException(
-                    "%s does not say how long %s is, as the hub does; take another mirror"
+                    "%s does not report the size of %s; use another mirror"
                             .formatted(web.hub().address(), withoutSize.get().path()));
         }
         String commit = info.path("sha").asString(name.revision());
@@ -118,12 +118,12 @@ public final class HubClient {
         String suggestions =
                 suggestRepositories(
                         "filter=" + encode("base_model:quantized:" + name.repository()));
-        return "hf.co/%s has no GGUF file, which is what pools serve; %s"
+        return "hf.co/%s has no GGUF file, which pools require; %s"
                 .formatted(
                         name.repository(),
                         suggestions.isEmpty()
                                 ? "look at its page for quantized versions, or convert it with llama.cpp"
-                                : "take " + suggestions);
+                                : "try " + suggestions);
     }
 
     /**
@@ -165,7 +165,7 @@ public final class HubClient {
             return JSON.readTree(response.body());
         } catch (JacksonException e) {
             throw new HubException(
-                    "%s does not answer as a model hub; is HF_ENDPOINT right?"
+                    "%s did not respond like a model hub; check HF_ENDPOINT"
                             .formatted(web.hub().address()),
                     e);
         }
@@ -191,7 +191,7 @@ public final class HubClient {
             } catch (IOException e) {
                 if (i == MAX_ATTEMPTS) {
                     throw new HubException(
-                            "%s cannot be reached: %s; try again later, or name a mirror by HF_ENDPOINT"
+                            "%s cannot be reached: %s; try again later, or set HF_ENDPOINT to a mirror"
                                     .formatted(
                                             web.hub().address(),
                                             e.getMessage() == null ? e.toString() : e.getMessage()),
@@ -220,7 +220,8 @@ public final class HubClient {
             }
             current = next.get();
         }
-        throw new HubException(uri + " redirects in circles; name another mirror by HF_ENDPOINT");
+        throw new HubException(
+                uri + " redirects too many times; set HF_ENDPOINT to another mirror");
     }
 
     private String errorMessage(HubName name, HttpResponse<String> response)
@@ -228,7 +229,7 @@ public final class HubClient {
         String code = response.headers().firstValue("X-Error-Code").orElse("");
         int status = response.statusCode();
         if (code.equals("RevisionNotFound")) {
-            return "hf.co/%s has no revision %s; name it without one for the newest"
+            return "hf.co/%s has no revision %s; omit the revision to get the latest"
                     .formatted(name.repository(), name.revision());
         }
         if (code.equals("GatedRepo")) {
@@ -236,19 +237,18 @@ public final class HubClient {
         }
         if (status == 401 || status == 403 || status == 404) {
             String suggestions = findSimilar(name.repository().replaceFirst(".*/", ""));
-            return "there is no hf.co/%s that can be seen %s; %s, or name the token of an account that sees it by HF_TOKEN"
+            return "hf.co/%s does not exist or is not accessible %s; %s, or set HF_TOKEN to a token with access"
                     .formatted(
                             name.repository(),
                             web.hub().token().isEmpty() ? "without an account" : "with HF_TOKEN",
-                            suggestions.isEmpty() ? "check the name" : "take " + suggestions);
+                            suggestions.isEmpty() ? "check the name" : "try " + suggestions);
         }
-        return "%s answered with HTTP status %d; try again later"
-                .formatted(web.hub().address(), status);
+        return "%s returned HTTP status %d; try again later".formatted(web.hub().address(), status);
     }
 
     /** The error message for a gated model. */
     public String gatedMessage(String repository) {
-        return "hf.co/%s is given only to those who accepted its terms: do so at %s/%s, and name your account's token by HF_TOKEN"
+        return "hf.co/%s is gated: accept its terms at %s/%s, and set HF_TOKEN to your account's token"
                 .formatted(repository, web.hub().address(), repository);
     }
 

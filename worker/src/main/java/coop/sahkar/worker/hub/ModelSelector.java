@@ -104,7 +104,7 @@ final class ModelSelector {
         }
         if (matches.size() > 1) {
             throw new HubException(
-                    "hf.co/%s has several such models; name one: %s"
+                    "hf.co/%s has several matching models; specify one: %s"
                             .formatted(name.repository(), paths(matches)));
         }
         return withAllParts(matches.getFirst());
@@ -232,7 +232,7 @@ final class ModelSelector {
         }
         if (!missing.isEmpty()) {
             throw new HubException(
-                    "the model lacks files at the hub: %s; take another"
+                    "parts of the model are missing from the hub: %s; choose another model"
                             .formatted(String.join(", ", missing)));
         }
         return new Candidate(candidate.quantization(), ordered);

@@ -65,7 +65,7 @@ final class BundledLibrary {
                         + os
                         + " on "
                         + arch
-                        + "; download a llama.cpp release from v0.5 to v1 for it and name its folder");
+                        + "; download a llama.cpp release between v0.5 and v1 for this platform and specify its folder");
     }
 
     private static int lastSlash(String resource) {

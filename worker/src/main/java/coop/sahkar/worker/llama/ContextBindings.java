@@ -80,7 +80,8 @@ final class ContextBindings {
             MemorySegment name = (MemorySegment) getName.invokeExact(tensor);
             long offset = name.address() - tensor.address();
             if (offset <= 0 || offset >= MAX_TENSOR_STRUCT_BYTES) {
-                throw new UnsupportedLibraryException("ggml_get_name answers outside the tensor");
+                throw new UnsupportedLibraryException(
+                        "ggml_get_name returned a pointer outside the tensor");
             }
             return offset;
         } catch (Throwable t) {

@@ -82,10 +82,12 @@ public final class GpuCrashRestart {
         try {
             List<String> command = restartCommand(Files.readString(COMMAND_LINE, ISO_8859_1));
             GpuCrashRestart restart = new GpuCrashRestart(system, path, command, arena);
-            restart.hook(symbols, "ggml_set_abort_callback", "aborts", arena, MemorySegment.class);
-            restart.hook(symbols, SET_TERMINATE, "terminates", arena);
+            restart.hook(symbols, "ggml_set_abort_callback", "onAbort", arena, MemorySegment.class);
+            restart.hook(symbols, SET_TERMINATE, "onTerminate", arena);
         } catch (IOException e) {
-            LOG.debug("a driver that fails will end this process: {}", e.toString());
+            LOG.debug(
+                    "Cannot install the crash handler; a GPU driver failure will end this process: {}",
+                    e.toString());
         }
     }
 
@@ -123,27 +125,27 @@ public final class GpuCrashRestart {
 
     /** Called by ggml, on any thread, before it aborts the process. */
     @SuppressWarnings("unused")
-    private void aborts(MemorySegment message) {
+    private void onAbort(MemorySegment message) {
         restart(message.reinterpret(Long.MAX_VALUE).getString(0));
     }
 
     /** Called by the C++ runtime for an uncaught exception. */
     @SuppressWarnings("unused")
-    private void terminates() {
-        restart("an exception that nobody caught");
+    private void onTerminate() {
+        restart("uncaught C++ exception");
     }
 
     /** Returns only if the system call fails. */
     private void restart(String reason) {
         try {
-            LOG.error("llama.cpp ends this process: {}; it begins anew without cards", reason);
+            LOG.error("llama.cpp crashed: {}; restarting without GPUs", reason);
             int closeResult =
                     (int) closeRange.invokeExact(FIRST_NON_STDIO_FD, LAST_FD, CLOSE_RANGE_CLOEXEC);
             int result =
                     closeResult == 0 ? (int) exec.invokeExact(program, arguments) : closeResult;
-            LOG.error("it cannot: the system says {}", result);
+            LOG.error("Restart failed: the system call returned {}", result);
         } catch (Throwable t) {
-            LOG.error("it cannot", t);
+            LOG.error("Restart failed", t);
         }
     }
 }

@@ -67,7 +67,8 @@ final class HiddenStateInjector {
         long bytes = calls.tensorBytes(address);
         if (bytes != hidden.byteSize()) {
             throw new IllegalStateException(
-                    "%d bytes go in instead of %d".formatted(hidden.byteSize(), bytes));
+                    "got %d bytes of hidden states, expected %d"
+                            .formatted(hidden.byteSize(), bytes));
         }
         calls.writeTensor(address, hidden, bytes);
         injected = true;

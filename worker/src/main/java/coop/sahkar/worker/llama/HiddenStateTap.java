@@ -101,7 +101,7 @@ final class HiddenStateTap {
                             FunctionDescriptor.of(JAVA_BOOLEAN, JAVA_LONG, JAVA_BOOLEAN, JAVA_LONG),
                             arena);
         } catch (ReflectiveOperationException e) {
-            throw new LinkageError("the evaluation callback is not where it should be", e);
+            throw new LinkageError("the evaluation callback method was not found", e);
         }
     }
 

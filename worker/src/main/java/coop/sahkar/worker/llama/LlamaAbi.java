@@ -72,7 +72,7 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
                         + library
                         + " is "
                         + release
-                        + " that Sahkar does not know; it knows b4916 and v0.5 to v1: use the"
+                        + " that Sahkar does not support; it supports b4916 and v0.5 to v1: use the"
                         + " bundled library or one of those");
     }
 

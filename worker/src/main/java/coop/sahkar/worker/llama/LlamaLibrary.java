@@ -112,7 +112,7 @@ public final class LlamaLibrary {
         Optional<Path> release = BundledRelease.find(home);
         if (release.isEmpty()) {
             throw new StageException(
-                    "this build has no current llama.cpp for %s; build again on this system with a network, or name a release with --llama"
+                    "this build has no current llama.cpp for %s; build again on this system with network access, or pass a release with --llama"
                             .formatted(BundledRelease.currentPlatform()));
         }
         return inDirectory(release.get());
@@ -160,13 +160,14 @@ public final class LlamaLibrary {
         throw new StageException(
                 "no llama.cpp library (libllama.so, libllama.dylib or llama.dll) in "
                         + directory
-                        + "; name the folder of an unpacked llama.cpp release");
+                        + "; specify the folder of an unpacked llama.cpp release");
     }
 
     private static Optional<Path> find(Path folder, Pattern name) throws StageException {
         if (!Files.isDirectory(folder)) {
             throw new StageException(
-                    folder + " is not a folder; name the folder of an unpacked llama.cpp release");
+                    folder
+                            + " is not a folder; specify the folder of an unpacked llama.cpp release");
         }
         try (Stream<Path> files = Files.list(folder)) {
             return files.filter(f -> name.matcher(f.getFileName().toString()).matches())
@@ -253,7 +254,7 @@ public final class LlamaLibrary {
             try (Stream<Path> files = Files.list(gpuBackendDir)) {
                 for (Path backend : files.sorted().toList()) {
                     if (!devices.load(backend)) {
-                        LOG.debug("{} does not load", backend);
+                        LOG.debug("GPU backend {} failed to load", backend);
                         LoadFailure.of(backend)
                                 .ifPresent(cause ->
                                         backendFailures.add(

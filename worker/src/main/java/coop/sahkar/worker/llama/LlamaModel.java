@@ -74,7 +74,7 @@ public final class LlamaModel implements AutoCloseable {
         try (InputStream in = Files.newInputStream(file)) {
             if (!Arrays.equals(in.readNBytes(MAGIC.length), MAGIC)) {
                 throw new StageException(
-                        file + " is not a GGUF file; check that it was downloaded whole");
+                        file + " is not a GGUF file; check that the download is complete");
             }
         } catch (IOException e) {
             throw new StageException("the model file " + file + " cannot be read: " + e, e);
@@ -86,7 +86,7 @@ public final class LlamaModel implements AutoCloseable {
                 "llama.cpp cannot load "
                         + file
                         + (errors.isEmpty() ? "" : " (" + errors + ")")
-                        + "; fetch the file again, or use a model that this llama.cpp supports");
+                        + "; download the file again, or use a model that this llama.cpp supports");
     }
 
     private void checkSupported() throws StageException {

@@ -172,7 +172,7 @@ final class LlamaSampler implements TokenSampler {
             throw new IllegalStateException(
                     "the model's output for position "
                             + position
-                            + " is not a number; its weights, or the stages before, are damaged");
+                            + " is not a number; its weights or an upstream stage are damaged");
         }
         return best;
     }

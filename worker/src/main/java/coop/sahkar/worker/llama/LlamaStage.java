@@ -114,14 +114,14 @@ public final class LlamaStage implements Stage {
             throws StageException {
         if (model.blocks() != span.length() || span.end() > blockCount) {
             throw new StageException(
-                    "%s holds %d blocks, not the blocks %s of %d"
+                    "%s has %d layers, which does not match layers %s of %d"
                             .formatted(model.file(), model.blocks(), span, blockCount));
         }
         int shadows = model.slidingWindow() == SlidingWindow.NONE ? 0 : options.maxSequences();
         int sequences = contextSequences(model, options) + shadows;
         if (sequences > model.library().maxSequences()) {
             throw new StageException(
-                    "llama.cpp %s tells at most %d sequences apart, not %d"
+                    "llama.cpp %s supports at most %d sequences, not %d"
                             .formatted(
                                     model.library().release(),
                                     model.library().maxSequences(),
@@ -235,7 +235,7 @@ public final class LlamaStage implements Stage {
         }
         grow(sequence, 1);
         if (tap.failure() != null) {
-            throw new IllegalStateException("what a batch made went nowhere", tap.failure());
+            throw new IllegalStateException("delivering the batch's output failed", tap.failure());
         }
         if (shape.isTail()) {
             onOutput.accept(Time.system().nanoTime() - deferredInput.arrivalNanos());
@@ -286,30 +286,30 @@ public final class LlamaStage implements Stage {
             if (model.usesGpu()) {
                 library.markGpuFailed();
                 throw new StageLostException(
-                        "the graphics card did not compute a batch of %d rows (code %d)"
+                        "the GPU failed to compute a batch of %d rows (code %d)"
                                 .formatted(rows, code));
             }
             return new StageException(
-                    "llama.cpp refused a batch of %d rows (code %d); its log says why"
+                    "llama.cpp rejected a batch of %d rows (code %d); see its log for the reason"
                             .formatted(rows, code));
         }
         Throwable cause = tap.failure();
         if (!injector.wasInjected()) {
             return new StageException(
-                    "llama.cpp %s computes %s in another way than its shards were made for; use"
+                    "llama.cpp %s builds a different graph for %s than the shard expects; use"
                                     .formatted(library.release(), model.file())
                             + " the llama.cpp that comes with Sahkar");
         }
         String message =
                 shape.isTail()
-                        ? "llama.cpp did not hand out what the output norm of "
+                        ? "llama.cpp did not produce the output norm result of "
                                 + model.file()
-                                + " made; it gives no embeddings"
-                        : "llama.cpp did not hand out the hidden states of block "
+                                + "; this model cannot provide embeddings"
+                        : "llama.cpp did not produce the hidden states of layer "
                                 + (shape.span().length() - 1)
                                 + " of "
                                 + model.file()
-                                + "; this architecture cannot be cut into stages";
+                                + "; this architecture cannot be split into stages";
         return cause == null ? new StageException(message) : new StageException(message, cause);
     }
 
@@ -317,7 +317,7 @@ public final class LlamaStage implements Stage {
     public MemorySegment hiddenStates() {
         requireOwner();
         if (shape.isTail()) {
-            throw new IllegalStateException("the tail hands out logits, not hidden states");
+            throw new IllegalStateException("the tail outputs logits, not hidden states");
         }
         if (!tap.captured()) {
             throw new IllegalStateException("no batch has been computed");
@@ -329,7 +329,7 @@ public final class LlamaStage implements Stage {
     public MemorySegment embedding(int row) {
         requireOwner();
         if (!shape.isTail() || !batch.hasLogits(row) || !tap.captured()) {
-            throw new IllegalStateException("nobody wanted the embedding of row " + row);
+            throw new IllegalStateException("no embedding was requested for row " + row);
         }
         long bytes = (long) shape.width() * Float.BYTES;
         return tap.hidden().asSlice(batch.logitsBefore(row) * bytes, bytes);
@@ -476,7 +476,8 @@ public final class LlamaStage implements Stage {
 
     private void requireSequence(int sequence) {
         if (deferredInput.isInProgress()) {
-            throw new IllegalStateException("a batch is under way: sequences stay as they are");
+            throw new IllegalStateException(
+                    "sequences cannot be changed while a batch is in progress");
         }
         if (sequence < 0 || sequence >= lengths.length) {
             throw new IllegalArgumentException(

@@ -28,8 +28,7 @@ record LlamaVersion(int major, int minor, int patch) implements Comparable<Llama
         Matcher matcher = PATTERN.matcher(text);
         if (!matcher.matches()) {
             throw new UnsupportedLibraryException(
-                    "llama.cpp calls its version \"%s\", which is none that Sahkar knows"
-                            .formatted(text));
+                    "llama.cpp reports the unrecognized version \"%s\"".formatted(text));
         }
         return new LlamaVersion(
                 Integer.parseInt(matcher.group(1)),

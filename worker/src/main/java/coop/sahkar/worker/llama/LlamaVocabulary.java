@@ -120,8 +120,7 @@ public final class LlamaVocabulary implements Vocabulary {
             }
             if (count < 0) {
                 throw new IllegalStateException(
-                        "llama.cpp could not cut %d bytes of text into tokens"
-                                .formatted(bytes.length));
+                        "llama.cpp could not tokenize %d bytes of text".formatted(bytes.length));
             }
             return tokens.asSlice(0, (long) count * Integer.BYTES).toArray(JAVA_INT);
         }

@@ -57,17 +57,17 @@ final class RowValidator {
         int sequence = rows.sequence[row];
         if (sequence < 0 || sequence >= nextPositions.length) {
             throw new StageException(
-                    "row %d is of sequence %d; this stage has sequences 0 to %d"
+                    "row %d belongs to sequence %d; this stage has sequences 0 to %d"
                             .formatted(row, sequence, nextPositions.length - 1));
         }
         if (rows.position[row] != nextPositions[sequence]) {
             throw new StageException(
-                    "row %d of sequence %d stands at position %d; position %d comes next"
+                    "row %d of sequence %d is at position %d; position %d comes next"
                             .formatted(row, sequence, rows.position[row], nextPositions[sequence]));
         }
         if (rows.position[row] >= maxPositions) {
             throw new StageException(
-                    "row %d of sequence %d stands at position %d; this model knows %d positions"
+                    "row %d of sequence %d is at position %d; this model supports %d positions"
                             .formatted(row, sequence, rows.position[row], maxPositions));
         }
         nextPositions[sequence]++;
@@ -84,7 +84,7 @@ final class RowValidator {
         MemorySegment hidden = rows.hidden;
         if (hidden.byteSize() != rows.capacity() * rowBytes) {
             throw new StageException(
-                    "the rows' hidden states have room for %d bytes instead of %d rows of %d floats"
+                    "the hidden state buffer has %d bytes, which does not match %d rows of %d floats"
                             .formatted(hidden.byteSize(), rows.capacity(), shape.width()));
         }
         for (int row = 0; row < rows.count(); row++) {

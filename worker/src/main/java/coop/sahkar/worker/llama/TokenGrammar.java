@@ -47,7 +47,7 @@ final class TokenGrammar implements AutoCloseable {
                     calls.grammar(
                             vocabulary, arena.allocateFrom(grammar), arena.allocateFrom("root"));
             if (parsed.address() == 0) {
-                throw new IllegalArgumentException("the grammar cannot be read");
+                throw new IllegalArgumentException("the grammar cannot be parsed");
             }
             return parsed;
         }
@@ -75,7 +75,7 @@ final class TokenGrammar implements AutoCloseable {
         if (!valid) {
             calls.free(sampler);
             throw new IllegalArgumentException(
-                    "the grammar cannot be read, or allows every token to begin with");
+                    "the grammar cannot be parsed, or allows every token at its start");
         }
     }
 
@@ -99,7 +99,8 @@ final class TokenGrammar implements AutoCloseable {
             int token = history[firstPosition + count];
             if (!allows(token)) {
                 throw new IllegalStateException(
-                        "the answer left its grammar at position " + (firstPosition + count));
+                        "the completion violates its grammar at position "
+                                + (firstPosition + count));
             }
             calls.accept(sampler, token);
             accepted[count++] = token;
@@ -122,7 +123,7 @@ final class TokenGrammar implements AutoCloseable {
         calls.apply(sampler, candidates.array());
         if (candidates.dropImpossible() == 0) {
             throw new IllegalStateException(
-                    "no token of the model goes on in the grammar at position " + position);
+                    "the grammar allows no token of the model at position " + position);
         }
     }
 

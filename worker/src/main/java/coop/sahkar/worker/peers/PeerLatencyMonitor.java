@@ -69,7 +69,7 @@ public final class PeerLatencyMonitor implements AutoCloseable {
                 schedule(INITIAL_DELAY_MILLIS);
             });
         } catch (RejectedExecutionException closing) {
-            LOG.debug("nothing is measured any more: the worker is closing");
+            LOG.debug("Ignoring a peer list: the worker is closing");
         }
     }
 
@@ -103,7 +103,7 @@ public final class PeerLatencyMonitor implements AutoCloseable {
         executor.shutdownNow();
         try {
             if (!executor.awaitTermination(MIN_INTERVAL_MILLIS, TimeUnit.MILLISECONDS)) {
-                LOG.debug("a ping still waits for its answer");
+                LOG.debug("A ping is still in progress at shutdown");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -109,7 +109,7 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
         ByteString token = tokens.get(target.coordinator());
         if (token == null) {
             throw new IOException(
-                    "it is reached through coordinator %s only, which this worker is not attached to"
+                    "it is reachable only through coordinator %s, which this worker is not attached to"
                             .formatted(target.coordinator()));
         }
         return RelayDial.newBuilder()
@@ -155,7 +155,7 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
                         .name("relay-fetch")
                         .start(() -> acceptAll(tunnel, relayed, request));
             } catch (IOException e) {
-                LOG.info("{} is left out: {}", source, e.getMessage());
+                LOG.info("Skipping source {}: {}", source, e.getMessage());
             }
         }
         return new TunneledSources(addresses, tunnels);
@@ -167,7 +167,7 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
                 sockets.relay(tunnel.accept(), target.coordinator(), request);
             }
         } catch (IOException e) {
-            LOG.debug("nothing more is fetched from {}", target);
+            LOG.debug("The download tunnel to {} is closed", target);
         }
     }
 
@@ -176,7 +176,7 @@ public final class RelayClient implements RelayConnector, AutoCloseable {
         try (tunnel) {
             socket = tunnel.accept();
         } catch (IOException e) {
-            LOG.debug("{} was not dialled", target, e);
+            LOG.debug("The tunnel to {} was not used", target, e);
             return;
         }
         sockets.relay(socket, target.coordinator(), request);

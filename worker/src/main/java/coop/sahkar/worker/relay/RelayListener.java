@@ -94,7 +94,7 @@ final class RelayListener {
         if (closed) {
             return;
         }
-        LOG.info("{} relays no more: {}; asking again", coordinator, SpokenStatus.of(status));
+        LOG.info("Lost the relay at {}: {}; reconnecting", coordinator, SpokenStatus.of(status));
         try {
             retry = executor.schedule(this::attach, backoffMillis, TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
@@ -153,7 +153,10 @@ final class RelayListener {
 
         @Override
         public void onCompleted() {
-            submit(() -> onStreamLost(Status.UNAVAILABLE.withDescription("it ended the line")));
+            submit(() ->
+                    onStreamLost(
+                            Status.UNAVAILABLE.withDescription(
+                                    "the coordinator closed the stream")));
         }
 
         private void submit(Runnable task) {

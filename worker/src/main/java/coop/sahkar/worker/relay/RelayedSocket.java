@@ -70,13 +70,12 @@ final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChu
                                 .build());
             }
             if (!ended.get()) {
-                out
-                        .onCompleted(); // the coordinator ends the call once the peer has received
-                                        // everything
+                out.onCompleted(); // the coordinator ends the call once the peer has received
+                // everything
             }
         } catch (IOException | IllegalStateException e) {
-            LOG.debug("a relayed socket broke", e);
-            out.cancel("the socket broke", null);
+            LOG.debug("Reading a relayed socket failed", e);
+            out.cancel("socket read failed", null);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             out.cancel("the worker is closing", null);
@@ -97,8 +96,8 @@ final class RelayedSocket implements ClientResponseObserver<RelayChunk, RelayChu
             chunk.getData().writeTo(socket.getOutputStream());
             Objects.requireNonNull(call).request(1);
         } catch (IOException e) {
-            LOG.debug("a relayed socket broke", e);
-            Objects.requireNonNull(call).cancel("the socket broke", null);
+            LOG.debug("Writing to a relayed socket failed", e);
+            Objects.requireNonNull(call).cancel("socket write failed", null);
         }
     }
 

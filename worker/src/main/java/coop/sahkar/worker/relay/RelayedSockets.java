@@ -55,7 +55,7 @@ final class RelayedSockets implements AutoCloseable {
      */
     void relay(Socket socket, String coordinator, RelayChunk first) {
         if (open.size() >= MAX_SOCKETS) {
-            LOG.warn("{} relayed connections are open, as many as may be", MAX_SOCKETS);
+            LOG.warn("Rejecting a relayed connection: the limit of {} is reached", MAX_SOCKETS);
             closeQuietly(socket);
             return;
         }

@@ -27,7 +27,7 @@ public record TunneledSources(List<String> addresses, List<ServerSocket> tunnels
             try {
                 tunnel.close();
             } catch (IOException e) {
-                LOG.debug("closing a door failed", e);
+                LOG.debug("Closing a relay tunnel failed", e);
             }
         }
     }

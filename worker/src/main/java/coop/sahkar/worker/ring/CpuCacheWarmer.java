@@ -73,7 +73,7 @@ final class CpuCacheWarmer {
             try {
                 setupExecutor.execute(this::prepare);
             } catch (RejectedExecutionException e) {
-                log.debug("This worker is closing; nothing is rehearsed");
+                log.debug("This worker is closing; skipping the CPU cache warm-up");
             }
         }
     }
@@ -90,7 +90,9 @@ final class CpuCacheWarmer {
 
     /** Turns warming off, which only increases latency. */
     private void disable(Exception cause) {
-        log.warn("Tokens will take longer here: {}", cause.toString());
+        log.warn(
+                "CPU cache warm-up is disabled, so token latency will be higher: {}",
+                cause.toString());
         warmup = null;
     }
 }

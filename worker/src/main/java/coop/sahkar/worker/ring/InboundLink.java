@@ -109,13 +109,13 @@ final class InboundLink implements SocketLink.Owner {
 
     private void onHello(RingMessage message) throws LinkViolation {
         if (!message.hasHello()) {
-            throw new LinkViolation("A link begins with a hello.");
+            throw new LinkViolation("A link must begin with a hello.");
         }
         LinkHello hello = message.getHello();
         String id = hello.getWorkerId();
         if (id.isEmpty() || id.length() > Limits.MAX_WORKER_ID) {
             throw new LinkViolation(
-                    "A worker's id has 1 to %d characters.".formatted(Limits.MAX_WORKER_ID));
+                    "A worker id must have 1 to %d characters.".formatted(Limits.MAX_WORKER_ID));
         }
         Optional<Problem> versionProblem =
                 ProtocolVersions.check(hello.getProtocol(), "worker " + id);
@@ -127,7 +127,7 @@ final class InboundLink implements SocketLink.Owner {
         if (!service.register(id, this)) {
             throw new LinkViolation(
                     Problem.Kind.OVERLOADED,
-                    "Worker %s has as many links as it takes.".formatted(service.workerId()));
+                    "Worker %s has reached its link limit.".formatted(service.workerId()));
         }
         codec = chosen;
         sender = id;
@@ -147,7 +147,7 @@ final class InboundLink implements SocketLink.Owner {
         if (certified != null && !(certified.role() == Role.WORKER && certified.id().equals(id))) {
             throw new LinkViolation(
                     Problem.Kind.UNAUTHORIZED,
-                    "Whoever says to be worker %s showed the certificate of %s."
+                    "A peer claiming to be worker %s presented the certificate of %s."
                             .formatted(id, certified));
         }
     }
@@ -164,7 +164,7 @@ final class InboundLink implements SocketLink.Owner {
         if (offered.contains(HiddenCodecMessage.HIDDEN_CODEC_F16)) {
             return HiddenCodec.F16;
         }
-        throw new LinkViolation("None of the codecs offered is known here; offer F32 or F16.");
+        throw new LinkViolation("None of the offered codecs is supported; offer F32 or F16.");
     }
 
     /** Delivers pending messages and requests more once all are accepted. */
@@ -221,7 +221,7 @@ final class InboundLink implements SocketLink.Owner {
     /** Aborts the link because a newer one from the same worker replaces it. */
     void closeReplaced() {
         socket.abort();
-        end("it dialled anew");
+        end("it reconnected");
     }
 
     @Override
@@ -248,7 +248,7 @@ final class InboundLink implements SocketLink.Owner {
     /** Ends the link gracefully because this worker is closing. */
     void close() {
         var _ = socket.closeGracefully();
-        end("this worker closes");
+        end("this worker is closing");
     }
 
     private void end(String reason) {

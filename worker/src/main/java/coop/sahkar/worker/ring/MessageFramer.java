@@ -35,7 +35,7 @@ final class MessageFramer {
             message.writeTo(coded);
             coded.flush();
         } catch (IOException e) {
-            throw new IllegalStateException("a message larger than it said", e);
+            throw new IllegalStateException("the message is larger than its declared size", e);
         }
     }
 

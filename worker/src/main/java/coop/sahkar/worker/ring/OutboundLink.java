@@ -184,7 +184,7 @@ final class OutboundLink {
         long bytes = RingMessageEncoder.queuedBytes(message.message());
         if (queue.size() >= options.maxQueuedMessages()
                 || queuedBytes + bytes > options.maxQueuedBytes()) {
-            return "%d messages (%d bytes) wait for it, which is as much as may"
+            return "its send queue is full: %d messages (%d bytes)"
                     .formatted(queue.size(), queuedBytes);
         }
         if (queue.isEmpty()) {
@@ -308,7 +308,7 @@ final class OutboundLink {
         if (versionProblem.isPresent()) {
             fail(versionProblem.get().message());
         } else if (!welcome.getWorkerId().equals(peer.workerId())) {
-            fail("another worker answers there: " + truncate(welcome.getWorkerId()));
+            fail("a different worker is at that address: " + truncate(welcome.getWorkerId()));
         } else if (chosen.isEmpty() || (chosen.get() == HiddenCodec.F16 && !offersF16)) {
             fail("it chose a codec that was not offered");
         } else {
@@ -341,7 +341,7 @@ final class OutboundLink {
             switch (reply.getMessageCase()) {
                 case WELCOME -> onWelcome(reply.getWelcome());
                 case REFUSED -> fail("it refused the link: " + reply.getRefused().getMessage());
-                case MESSAGE_NOT_SET -> fail("it answered in a way not known here");
+                case MESSAGE_NOT_SET -> fail("it sent an unrecognized reply");
             }
             SocketLink link = socket();
             if (link != null) {
@@ -356,7 +356,7 @@ final class OutboundLink {
 
         @Override
         public void onViolation(LinkViolation violation) {
-            fail("it answered in a way not known here: " + violation.getMessage());
+            fail("it sent an invalid reply: " + violation.getMessage());
         }
 
         @Override

@@ -130,7 +130,7 @@ final class OutboundLinks implements Links {
                 peer.preconnected = false;
             }
             if (peer == null) {
-                reason = "this worker has as many links as it may";
+                reason = "this worker has reached its link limit";
             } else if (peer.link != null) {
                 link = peer.link;
             } else if (time.nanoTime() - peer.retryAtNanos < 0) {
@@ -312,7 +312,7 @@ final class OutboundLinks implements Links {
         if (endpoint == null || !endpoint.workerId().equals(worker)) {
             link.fail("its endpoint is not of the form relay://host:port/" + worker);
         } else if (ticket == null) {
-            link.fail("no session here names it, so that a relay would not connect it");
+            link.fail("no local session has a ticket that names it, which the relay requires");
         } else {
             try {
                 link.connect(
@@ -380,7 +380,7 @@ final class OutboundLinks implements Links {
                             waitNanos,
                             TimeUnit.NANOSECONDS);
         } catch (RejectedExecutionException e) {
-            log.debug("This worker is closing; {} is told nothing more", address);
+            log.debug("This worker is closing; close messages for {} are not resent", address);
         }
     }
 

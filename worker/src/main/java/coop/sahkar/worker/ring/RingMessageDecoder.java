@@ -72,9 +72,9 @@ final class RingMessageDecoder {
             case KV_WANTED -> kvWanted(wire.getKvWanted(), sender);
             case KV_PART -> kvPart(wire.getKvPart(), block, sender);
             case PROBE_ANSWER -> probeAnswer(wire.getProbeAnswer(), block, sender);
-            case HELLO -> throw new LinkViolation("Worker " + sender + " said hello twice.");
+            case HELLO -> throw new LinkViolation("Worker " + sender + " sent a second hello.");
             case MESSAGE_NOT_SET ->
-                    throw new LinkViolation("Worker " + sender + " sent what cannot be read here.");
+                    throw new LinkViolation("Worker " + sender + " sent an unrecognized message.");
         };
     }
 
@@ -126,8 +126,7 @@ final class RingMessageDecoder {
 
     private List<Delivery> kvWanted(KvWanted wire, String sender) throws LinkViolation {
         if (wire.getFormat().length() > Limits.MAX_KV_FORMAT || wire.getPositions() < 0) {
-            throw new LinkViolation(
-                    "Worker %s asks for KV in a way not known here.".formatted(sender));
+            throw new LinkViolation("Worker %s sent an invalid KV request.".formatted(sender));
         }
         return switch (directory.lookUpForKvRequest(wire.getTicket(), wire.getStage(), sender)) {
             case SessionDirectory.Unauthorized(Problem problem) -> throw new LinkViolation(problem);
@@ -165,7 +164,8 @@ final class RingMessageDecoder {
                         && wire.getPart().size() <= Limits.MAX_KV_PART_BYTES
                         && wire.getTokensCount() <= wire.getPositions();
         if (!withinLimits) {
-            throw new LinkViolation("Worker %s sent KV that nobody takes.".formatted(sender));
+            throw new LinkViolation(
+                    "Worker %s sent a KV part that exceeds the limits.".formatted(sender));
         }
         requirePosition(0, wire.getPositions(), session, sender);
         int[] tokens = new int[wire.getTokensCount()];
@@ -192,7 +192,7 @@ final class RingMessageDecoder {
         if (session == null) {
             return List.of();
         }
-        session.requireStage(wire.getStage(), sender, "an answer to a probe");
+        session.requireStage(wire.getStage(), sender, "a probe reply");
         requirePosition(wire.getHeld(), 0, session, sender);
         requirePosition(wire.getQueued(), 0, session, sender);
         requirePosition(wire.getSent(), 0, session, sender);
@@ -263,7 +263,7 @@ final class RingMessageDecoder {
         }
         if (wire.getHidden().size() != expected) {
             throw new LinkViolation(
-                    "Worker %s sent a frame of %d bytes for %d positions of width %d; %d are right."
+                    "Worker %s sent a frame of %d bytes for %d positions of width %d; expected %d."
                             .formatted(
                                     sender,
                                     wire.getHidden().size(),
@@ -337,7 +337,7 @@ final class RingMessageDecoder {
             throws LinkViolation {
         if (token.getChancesCount() > Limits.MAX_TOP_CHANCES + 1) {
             throw new LinkViolation(
-                    "Worker %s sent %d chances with a token; at most %d are allowed."
+                    "Worker %s sent %d logprobs with a token; at most %d are allowed."
                             .formatted(
                                     sender, token.getChancesCount(), Limits.MAX_TOP_CHANCES + 1));
         }
@@ -345,8 +345,7 @@ final class RingMessageDecoder {
         for (var logprob : token.getChancesList()) {
             if (!(logprob.getLogProbability() <= 0)
                     || Float.isInfinite(logprob.getLogProbability())) {
-                throw new LinkViolation(
-                        "Worker %s sent a token's chance that is none.".formatted(sender));
+                throw new LinkViolation("Worker %s sent an invalid logprob.".formatted(sender));
             }
             logprobs.add(
                     new TokenLogprob(
@@ -359,7 +358,7 @@ final class RingMessageDecoder {
     private static List<Float> embedding(Token token, String sender) throws LinkViolation {
         if (token.getEmbeddingCount() > Limits.MAX_WIDTH
                 || !token.getEmbeddingList().stream().allMatch(Float::isFinite)) {
-            throw new LinkViolation("Worker %s sent an embedding that is none.".formatted(sender));
+            throw new LinkViolation("Worker %s sent an invalid embedding.".formatted(sender));
         }
         return token.getEmbeddingList();
     }
@@ -398,7 +397,7 @@ final class RingMessageDecoder {
         if (session == null) {
             return List.of();
         }
-        session.requirePreviousOrHead(sender, "the end");
+        session.requirePreviousOrHead(sender, "a session close");
         directory.remove(session);
         int restMillis =
                 (int) Math.min(Integer.MAX_VALUE, Integer.toUnsignedLong(wire.getRestMillis()));
@@ -417,7 +416,8 @@ final class RingMessageDecoder {
         }
         session.requireOnRoute(sender, "a failure");
         if (wire.getWorkerId().length() > Limits.MAX_WORKER_ID) {
-            throw new LinkViolation("Worker " + sender + " blames an overlong worker id.");
+            throw new LinkViolation(
+                    "Worker " + sender + " reported a failure with an overlong worker id.");
         }
         return deliverTo(
                 session,
@@ -435,7 +435,7 @@ final class RingMessageDecoder {
         if (session == null) {
             return List.of();
         }
-        session.requireOnRoute(sender, "a farewell");
+        session.requireOnRoute(sender, "a leave notice");
         return deliverTo(
                 session,
                 new StageMessage.Leaving(session.ticket.session(), wire.getEpoch(), sender));

@@ -80,14 +80,14 @@ public record RingOptions(
         remoteCodecs = List.copyOf(remoteCodecs);
         require(
                 !workerId.isEmpty() && workerId.length() <= Limits.MAX_WORKER_ID,
-                "a worker's id has 1 to " + Limits.MAX_WORKER_ID + " characters");
+                "a worker ID must have 1 to " + Limits.MAX_WORKER_ID + " characters");
         require(!loopbackCodecs.isEmpty() && !remoteCodecs.isEmpty(), "a link needs a codec");
         require(
                 connectTimeoutMillis > 0 && keepAliveMillis > 0 && keepAliveTimeoutMillis > 0,
-                "timeouts of links must be positive");
+                "link timeouts must be positive");
         require(
                 maxQueuedMessages > 0 && maxQueuedBytes > 0 && maxLinks > 0 && maxSessions > 0,
-                "bounds of links must be positive");
+                "link limits must be positive");
         require(sessionIdleMillis > 0, "the idle time of sessions must be positive");
     }
 

@@ -36,13 +36,13 @@ final class RingSession {
                 stage > 0 && isWorkerAt(stage - 1, sender),
                 sender,
                 messageType,
-                "the stage before");
+                "the previous stage");
     }
 
     /** Also accepts the head, which sends the close if the previous stage's link is broken. */
     void requirePreviousOrHead(String sender, String messageType) throws LinkViolation {
         boolean allowed = stage > 0 && (isWorkerAt(stage - 1, sender) || isWorkerAt(0, sender));
-        require(allowed, sender, messageType, "the stage before and the head");
+        require(allowed, sender, messageType, "the previous stage or the head");
     }
 
     /** Requires a status report for the head to come from the stage that it describes. */
@@ -52,13 +52,13 @@ final class RingSession {
                         && index > 0
                         && index < ticket.stages().size()
                         && isWorkerAt(index, sender);
-        require(allowed, sender, messageType, "the stage it is of, for the head");
+        require(allowed, sender, messageType, "the stage that it describes, addressing the head,");
     }
 
     /** Requires the sender to be the next stage, as for resend requests. */
     void requireNext(String sender, String messageType) throws LinkViolation {
         boolean isTail = stage == ticket.stages().size() - 1;
-        require(!isTail && isWorkerAt(stage + 1, sender), sender, messageType, "the stage behind");
+        require(!isTail && isWorkerAt(stage + 1, sender), sender, messageType, "the next stage");
     }
 
     /** Requires the sender to be the tail and the receiver to be the head, as for tokens. */
@@ -74,7 +74,11 @@ final class RingSession {
     void requireOnRoute(String sender, String messageType) throws LinkViolation {
         List<RouteStage> stages = ticket.stages();
         boolean onRoute = stages.stream().anyMatch(s -> s.workerId().equals(sender));
-        require(stage == 0 && onRoute, sender, messageType, "a stage of the route, for the head");
+        require(
+                stage == 0 && onRoute,
+                sender,
+                messageType,
+                "a stage of the route, addressing the head,");
     }
 
     int firstBlock() {
@@ -89,7 +93,7 @@ final class RingSession {
             throws LinkViolation {
         if (!condition) {
             throw new LinkViolation(
-                    "Worker %s sent %s for session %s; by its ticket only %s may."
+                    "Worker %s sent %s for session %s; according to the ticket, only %s may send that."
                             .formatted(sender, messageType, ticket.session(), allowedSender));
         }
     }

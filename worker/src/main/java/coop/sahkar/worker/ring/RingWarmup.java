@@ -124,7 +124,7 @@ public final class RingWarmup {
         head.step();
         tail.step();
         if (!failure.isEmpty()) {
-            throw new IllegalStateException("an answer that nobody asked for failed: " + failure);
+            throw new IllegalStateException("a warm-up generation failed: " + failure);
         }
     }
 
@@ -159,7 +159,7 @@ public final class RingWarmup {
         SealedTicket sealed = Tickets.seal(ticket, MODEL, key.getPrivate());
         if (!(head.directory.admitHead(Tickets.toWire(sealed))
                 instanceof SessionDirectory.Admitted admitted)) {
-            throw new IllegalStateException("a ticket of our own is refused");
+            throw new IllegalStateException("the warm-up ticket was rejected");
         }
         int[] prompt = new int[PROMPT_ROWS];
         Arrays.fill(prompt, 1);
@@ -246,7 +246,7 @@ public final class RingWarmup {
                             .forEach(Delivery::offer);
                 }
             } catch (LinkViolation | InvalidProtocolBufferException e) {
-                throw new IllegalStateException("a message of our own is refused", e);
+                throw new IllegalStateException("a warm-up message was rejected", e);
             }
         }
     }

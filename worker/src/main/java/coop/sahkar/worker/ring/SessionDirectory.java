@@ -157,7 +157,7 @@ public final class SessionDirectory {
             return new Unauthorized(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
-                            "Worker %s probes a stage which by its ticket it may not."
+                            "The ticket does not allow worker %s to probe this stage."
                                     .formatted(sender)));
         }
         Span span = ticket.stages().get(stage).span();
@@ -183,7 +183,7 @@ public final class SessionDirectory {
             return new Unauthorized(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
-                            "Worker %s asks for KV which by its ticket it may not have."
+                            "The ticket does not allow worker %s to request this KV cache."
                                     .formatted(sender)));
         }
         Span span = sealed.ticket().stages().get(stage).span();
@@ -237,7 +237,7 @@ public final class SessionDirectory {
             return Optional.of(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
-                            "Worker %s opens a session which by its ticket only the stage before may."
+                            "Worker %s tried to open a session that only the previous stage may open."
                                     .formatted(sender)));
         }
         return Optional.empty();
@@ -305,14 +305,13 @@ public final class SessionDirectory {
     private static Problem staleEpoch(int epoch) {
         return Problem.of(
                 Problem.Kind.UNAUTHORIZED,
-                "The session runs in epoch %d already; this ticket of it is void."
-                        .formatted(epoch));
+                "The session is already in epoch %d; this ticket is stale.".formatted(epoch));
     }
 
     private Problem shardMissing(SealedTicket sealed, Span span) {
         return Problem.of(
                 Problem.Kind.MODEL_INCOMPLETE,
-                "Worker %s does not serve blocks %s of model %s now; ask for a new route."
+                "Worker %s does not currently serve layers %s of model %s; request a new route."
                         .formatted(workerId, span, sealed.ticket().modelId()));
     }
 

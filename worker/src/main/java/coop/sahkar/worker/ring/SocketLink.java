@@ -432,7 +432,9 @@ final class SocketLink extends ChannelDuplexHandler {
     @Override
     public void write(ChannelHandlerContext ctx, Object message, ChannelPromise promise) {
         ReferenceCountUtil.release(message);
-        var _ = promise.setFailure(new IllegalStateException("the connection is a link"));
+        var _ =
+                promise.setFailure(
+                        new IllegalStateException("the connection is in use as a ring link"));
     }
 
     @Override

@@ -163,7 +163,7 @@ final class TlsHandshakes {
 
         @Override
         public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
-            log.debug("A handshake broke", cause);
+            log.debug("A handshake ended with an exception", cause);
             var _ = ctx.close();
         }
     }

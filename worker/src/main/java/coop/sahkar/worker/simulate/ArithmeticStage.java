@@ -170,7 +170,7 @@ public class ArithmeticStage implements Stage {
         }
         computedRows += rows.count();
         if (usedCells() > shape.kvCells()) {
-            throw new IllegalStateException("more positions than the KV has room for");
+            throw new IllegalStateException("the KV cache capacity is exceeded");
         }
     }
 
@@ -201,7 +201,7 @@ public class ArithmeticStage implements Stage {
     public boolean copyPrefix(int from, int to, int end) {
         List<long[]> copy = kv.get(to);
         if (!copy.isEmpty()) {
-            throw new IllegalStateException("a prefix is copied over positions");
+            throw new IllegalStateException("cannot copy a prefix into a non-empty sequence");
         }
         if (recurrent && end < cells(from)) {
             return false;
@@ -228,7 +228,7 @@ public class ArithmeticStage implements Stage {
     public boolean restore(OffloadedKv offloaded, int sequence) {
         List<long[]> cells = kv.get(sequence);
         if (!cells.isEmpty()) {
-            throw new IllegalStateException("KV is put back over positions");
+            throw new IllegalStateException("cannot restore KV state into a non-empty sequence");
         }
         if (usedCells() + offloaded.positions() > shape.kvCells()) {
             return false;
@@ -317,7 +317,7 @@ public class ArithmeticStage implements Stage {
             @Override
             public int sample(MemorySegment logits, int position, int[] history) {
                 if (sampling.seed() == FAILING_SEED) {
-                    throw new IllegalStateException("nothing to choose from");
+                    throw new IllegalStateException("no token can be sampled");
                 }
                 return sampleToken(logits, position, history, sampling.seed());
             }

@@ -70,14 +70,14 @@ public final class ChatTemplateOverride {
         }
         if (!Files.isReadable(path) || Files.isDirectory(path)) {
             throw new StoreException(
-                    "%s is neither a file with a chat template nor one of those known by name: %s"
+                    "%s is neither a chat template file nor one of the built-in templates: %s"
                             .formatted(nameOrPath, String.join(", ", BUILT_IN.keySet())));
         }
         try {
             String text = readFile(path);
             if (text.isBlank()) {
                 throw new StoreException(
-                        "%s holds no chat template; take another file, or one of those known by name: %s"
+                        "%s contains no chat template; use another file or one of the built-in templates: %s"
                                 .formatted(path, String.join(", ", BUILT_IN.keySet())));
             }
             return text;
@@ -110,7 +110,7 @@ public final class ChatTemplateOverride {
             }
             return templates.asString("");
         } catch (JacksonException e) {
-            throw new StoreException(path + " is no JSON; fetch it again", e);
+            throw new StoreException(path + " is not valid JSON; download it again", e);
         }
     }
 }

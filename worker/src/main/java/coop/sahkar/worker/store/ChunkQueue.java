@@ -48,7 +48,7 @@ final class ChunkQueue {
                     new End(
                             new SourceException(
                                     SourceException.Kind.UNUSABLE,
-                                    "it sends more than it was asked for")));
+                                    "it sent more bytes than requested")));
         }
     }
 

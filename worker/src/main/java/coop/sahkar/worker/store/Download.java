@@ -38,7 +38,7 @@ final class Download {
             received += bytes.remaining();
             if (received > expected) {
                 throw new SourceException(
-                        SourceException.Kind.UNUSABLE, "it sends more than it was asked for");
+                        SourceException.Kind.UNUSABLE, "it sent more bytes than requested");
             }
             if (!sink.accept(bytes)) {
                 return false;

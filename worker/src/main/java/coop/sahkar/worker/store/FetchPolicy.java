@@ -32,7 +32,7 @@ public record FetchPolicy(
                 || maxBackoffMillis < firstBackoffMillis
                 || speedCheckAfterMillis < 1
                 || tooSlowFactor < 2) {
-            throw new IllegalArgumentException("not a fetch policy");
+            throw new IllegalArgumentException("fetch policy values are out of range");
         }
     }
 

@@ -96,7 +96,7 @@ final class HttpSource implements Source {
             }
         }
         throw new SourceException(
-                SourceException.Kind.UNUSABLE, "it redirects in circles; name another address");
+                SourceException.Kind.UNUSABLE, "it redirects too many times; use another address");
     }
 
     private Optional<URI> redirectOf(URI url, URI file, Cancellation cancellation)
@@ -246,7 +246,7 @@ final class HttpSource implements Source {
                     ? null
                     : new SourceException(
                             SourceException.Kind.UNUSABLE,
-                            "it answered with another range than was asked for");
+                            "it returned a different byte range than requested");
         }
         if (status == OK) {
             return new SourceException(
@@ -329,7 +329,9 @@ final class HttpSource implements Source {
                     failure.getMessage() == null ? failure.toString() : failure.getMessage();
             queue.fail(
                     new SourceException(
-                            SourceException.Kind.UNAVAILABLE, "it broke off: " + reason, failure));
+                            SourceException.Kind.UNAVAILABLE,
+                            "the download was interrupted: " + reason,
+                            failure));
         }
     }
 }

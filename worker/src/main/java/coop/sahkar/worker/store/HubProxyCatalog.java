@@ -81,7 +81,7 @@ final class HubProxyCatalog implements ModelOrigin.ServedCatalog {
                 throw new IOException(e.getMessage(), e);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
-                throw new InterruptedIOException("passing it on was interrupted");
+                throw new InterruptedIOException("interrupted while fetching from the hub");
             }
             buffer = target.bytes();
             bufferOffset = from;

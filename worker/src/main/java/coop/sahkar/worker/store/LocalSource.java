@@ -31,11 +31,11 @@ final class LocalSource implements Source {
             throws SourceException, IOException {
         Optional<TensorCatalog.Handle> found = catalog.find(modelId, piece.name());
         if (found.isEmpty()) {
-            throw missingPiece("it is not held here");
+            throw missingPiece("it is not stored locally");
         }
         try (TensorCatalog.Handle handle = found.get()) {
             if (handle.bytes() != piece.bytes()) {
-                throw missingPiece("it is held in another length");
+                throw missingPiece("the local copy has a different length");
             }
             copy(handle, from, sink, cancellation);
         }

@@ -85,7 +85,7 @@ public final class ModelsClient {
             ModelManifest manifest = ManifestCodec.decode(wire);
             if (!manifest.id().equals(modelId)) {
                 throw new StoreException(
-                        "a coordinator gave the manifest of %s for %s"
+                        "a coordinator returned the manifest of %s instead of %s"
                                 .formatted(manifest.id(), modelId));
             }
             return manifest;

@@ -131,7 +131,7 @@ final class PieceFetcher implements AutoCloseable {
             return true;
         }
         if (sentAll) {
-            String reason = "it sent other bytes for %s than the manifest promises";
+            String reason = "the data that it sent for %s does not match the manifest's checksum";
             LOG.warn("{}: {}", source.address(), reason.formatted(target.piece().description()));
             selector.abandon(source, reason.formatted(target.piece().description()));
         }

@@ -181,7 +181,7 @@ public final class Publisher {
         sources.addAll(externalSources);
         if (sources.isEmpty()) {
             throw new StoreException(
-                    "nobody could fetch the model: serve the file from here, or name a source");
+                    "the model has no download source; serve the file from this machine or specify a source");
         }
         return sources;
     }

@@ -42,6 +42,6 @@ public record ShardKey(String modelId, Span span) implements Comparable<ShardKey
     /** Returns a description for users, such as {@code layers 0 to 7 of name}. */
     public String description() {
         String name = modelId.substring(0, modelId.indexOf('@'));
-        return "blocks %d to %d of %s".formatted(span.first(), span.end() - 1, name);
+        return "layers %d to %d of %s".formatted(span.first(), span.end() - 1, name);
     }
 }

@@ -68,7 +68,7 @@ public final class Sources {
         for (String address : addresses.stream().distinct().limit(MAX_SOURCES).toList()) {
             Optional<String> problem = validate(address);
             if (problem.isPresent()) {
-                LOG.warn("{}; it is left out", problem.get());
+                LOG.warn("{}; skipping this source", problem.get());
             } else if (address.startsWith(WorkerSource.SCHEME)) {
                 opened.add(new WorkerSource(address, policy.stallMillis(), transport, time));
             } else {
@@ -86,7 +86,7 @@ public final class Sources {
                             System.getenv(), Duration.ofMillis(time.stretch(policy.stallMillis())));
             return Optional.of(new HttpSource(address, partBytes, web, policy.stallMillis(), time));
         } catch (IllegalArgumentException e) {
-            LOG.warn("{} is left out: {}", address, e.getMessage());
+            LOG.warn("Skipping source {}: {}", address, e.getMessage());
             return Optional.empty();
         }
     }

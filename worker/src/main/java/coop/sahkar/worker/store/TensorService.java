@@ -62,7 +62,7 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
                             ? "the key-value section"
                             : "tensor " + sanitize(request.getTensor());
             return Status.NOT_FOUND.withDescription(
-                    "%s of %s is not held here; ask another of the model's sources"
+                    "%s of %s is not stored on this node; try another of the model's sources"
                             .formatted(description, sanitize(request.getModelId())));
         }
         long bytes = found.get().bytes();
@@ -75,7 +75,7 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
         return inRange
                 ? Status.OK
                 : Status.OUT_OF_RANGE.withDescription(
-                        "%d bytes from %d on were asked for, and it has %d"
+                        "%d bytes at offset %d were requested, but the size is %d"
                                 .formatted(request.getLength(), offset, bytes));
     }
 

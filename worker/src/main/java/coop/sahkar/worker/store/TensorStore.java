@@ -124,7 +124,7 @@ public final class TensorStore implements TensorCatalog {
             FileTime lastUse = Files.getLastModifiedTime(indexFile);
             return Optional.of(new ExistingFile(key, bytes, lastUse, readIndexIfComplete(paths)));
         } catch (IllegalArgumentException e) {
-            LOG.warn("{} is not one of our files and is left alone", indexFile);
+            LOG.warn("Ignoring {}: it does not belong to the shard store", indexFile);
             return Optional.empty();
         }
     }
@@ -186,7 +186,7 @@ public final class TensorStore implements TensorCatalog {
     private void reserve(StoredKey key, long bytes) throws StoreException {
         StoreIndex.Reservation reservation = index.reserve(key, bytes);
         for (StoredKey evicted : reservation.evicted()) {
-            LOG.info("{} of {} is deleted to make room", evicted.fileName(), evicted.modelId());
+            LOG.info("Evicting {} of {} to free disk space", evicted.fileName(), evicted.modelId());
             try {
                 paths(evicted).delete();
             } catch (IOException e) {
@@ -204,7 +204,7 @@ public final class TensorStore implements TensorCatalog {
                                     index.maxBytes() / 1_000_000,
                                     reservation.pinnedBytes() == 0
                                             ? ""
-                                            : " beside the %d MB of what is served now or lies nowhere else"
+                                            : " in addition to the %d MB of shards that are in use or have no other copy"
                                                     .formatted(
                                                             megabytes(reservation.pinnedBytes()))));
         }
@@ -273,7 +273,7 @@ public final class TensorStore implements TensorCatalog {
         }
         return new StoreException(
                 ("the disk under %s is full (%d MB were left), so %s of %s could not be stored."
-                                + " Free some space or lend less of it.")
+                                + " Free some space or lower --disk.")
                         .formatted(
                                 paths.file().getParent(),
                                 megabytes(free),
@@ -309,7 +309,7 @@ public final class TensorStore implements TensorCatalog {
                             RunOnce.of(() -> close(channel, release))));
         } catch (IOException e) {
             release.run();
-            LOG.warn("a stored file has gone: {}", e.toString());
+            LOG.warn("Cannot open a stored file: {}", e.toString());
             return Optional.empty();
         }
     }

@@ -66,7 +66,7 @@ final class WorkerSource implements Source {
             new Download(queue, () -> call.request(1), stallMillis, time)
                     .transfer(piece.bytes() - from, sink, cancellation);
         } finally {
-            call.cancel("no more is wanted", null);
+            call.cancel("download finished or aborted", null);
         }
     }
 

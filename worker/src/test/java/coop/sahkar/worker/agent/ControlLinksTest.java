@@ -402,6 +402,6 @@ class ControlLinksTest {
         time.advance(Duration.ofMillis(time.stretch(10_000) - 1));
         assertThat(heard.detached).isEmpty();
         time.advance(Duration.ofMillis(1));
-        assertThat(heard.detached).containsExactly("it has not answered");
+        assertThat(heard.detached).containsExactly("it has not answered in time");
     }
 }

@@ -102,7 +102,7 @@ final class IdleLoader implements StageLoader {
 
         @Override
         public TokenSampler newSampler(Sampling sampling) {
-            throw new UnsupportedOperationException("an idle stage does not sample");
+            throw new UnsupportedOperationException("a stub stage does not sample");
         }
 
         @Override

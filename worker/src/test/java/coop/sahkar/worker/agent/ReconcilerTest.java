@@ -107,7 +107,7 @@ class ReconcilerTest {
                 next(want(A, B), at(A, ShardPhase.SERVING, 80), at(B, ShardPhase.FETCHED, 50));
         assertThat(actions).singleElement().isInstanceOf(Action.Fail.class);
         assertThat(((Action.Fail) actions.getFirst()).reason())
-                .contains("blocks 2 to 3 of m")
+                .contains("layers 2 to 3 of m")
                 .contains("needs 50 MB")
                 .contains("100 MB lent")
                 .contains("20 MB of them free");

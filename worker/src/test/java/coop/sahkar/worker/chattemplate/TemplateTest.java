@@ -99,7 +99,7 @@ final class TemplateTest {
     @EnabledIfSystemProperty(
             named = "sahkar.test.chatTemplates",
             matches = ".+",
-            disabledReason = "name real templates with -Dsahkar.test.chatTemplates=DIR")
+            disabledReason = "needs real templates; set -Dsahkar.test.chatTemplates=DIR")
     Stream<DynamicTest> realTemplates() throws IOException {
         Path folder = Path.of(System.getProperty("sahkar.test.chatTemplates"));
         Map<String, Map<String, Object>> conversations = read(folder, "conversations.json");
@@ -198,9 +198,9 @@ final class TemplateTest {
     @Test
     void aMistakeIsNamedWithItsLine() {
         assertThatThrownBy(() -> Template.parse("a\nb\n{% iff x %}"))
-                .hasMessage("line 3: the tag 'iff' is not known");
+                .hasMessage("line 3: the tag 'iff' is unknown");
         assertThatThrownBy(() -> Template.parse("{{ 'x' }\n")).hasMessageStartingWith("line 1: ");
         assertThatThrownBy(() -> Template.parse("{% include '/etc/passwd' %}"))
-                .hasMessageContaining("reads files");
+                .hasMessageContaining("templates cannot read files");
     }
 }

@@ -186,7 +186,7 @@ class BoundaryLogTest {
         assertThat(running.start()).isZero();
         assertThat(resting.start()).isEqualTo(resting.end());
         running.append(frame(10, 12, true));
-        assertThat(running.start()).as("nothing rests that could give").isEqualTo(3);
+        assertThat(running.start()).as("no idle log is left to trim").isEqualTo(3);
     }
 
     @Test
@@ -197,15 +197,15 @@ class BoundaryLogTest {
         assertThat(first.start()).isZero();
         BoundaryLog second = new BoundaryLog(new LogBudget(room));
         append(second, 0, 8);
-        assertThat(second.start()).as("what the first has left").isEqualTo(6);
+        assertThat(second.start()).as("limited to what the first log leaves free").isEqualTo(6);
         append(first, 8, 9);
-        assertThat(first.start()).as("its half from now on").isEqualTo(4);
+        assertThat(first.start()).as("limited to half of the storage").isEqualTo(4);
         append(second, 8, 14);
         assertThat(second.start()).isEqualTo(9);
         assertThat(room.usedBytes()).isEqualTo(10L * ROW_BYTES);
         first.close();
         append(second, 14, 19);
-        assertThat(second.start()).as("all of it").isEqualTo(9);
+        assertThat(second.start()).as("may use the whole storage").isEqualTo(9);
         second.close();
         assertThat(room.usedBytes()).isZero();
     }

@@ -104,7 +104,7 @@ final class FakeStage extends ArithmeticStage {
 
     private void requireRest() {
         if (underWay) {
-            throw new AssertionError("a sequence is touched while a row is waited for");
+            throw new AssertionError("a sequence was modified during an early decode");
         }
     }
 

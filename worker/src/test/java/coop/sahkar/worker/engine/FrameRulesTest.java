@@ -20,20 +20,32 @@ class FrameRulesTest {
     static Stream<Arguments> frames() {
         return Stream.of(
                 Arguments.of("the first frame", 0, NONE, 3, 0, new Compute(0)),
-                Arguments.of("goes on where it ends", 10, NONE, 3, 10, new Compute(10)),
-                Arguments.of("takes some back", 10, NONE, 3, 4, new Compute(4)),
-                Arguments.of("takes all back", 10, NONE, 3, 0, new Compute(0)),
+                Arguments.of("continues at the end", 10, NONE, 3, 10, new Compute(10)),
+                Arguments.of("rewinds some positions", 10, NONE, 3, 4, new Compute(4)),
+                Arguments.of("rewinds all positions", 10, NONE, 3, 0, new Compute(0)),
                 Arguments.of("leaves a gap", 10, NONE, 3, 11, new RequestFrom(10)),
-                Arguments.of("a stage that lost all", 0, NONE, 3, 80, new RequestFrom(0)),
-                Arguments.of("still behind the gap", 10, 10, 3, 12, new Wait()),
+                Arguments.of("a stage that lost all positions", 0, NONE, 3, 80, new RequestFrom(0)),
+                Arguments.of("still past the gap", 10, 10, 3, 12, new Wait()),
                 Arguments.of("closes the gap", 10, 10, 3, 10, new Compute(10)),
-                Arguments.of("closes it from further up", 10, 10, 3, 7, new Compute(7)),
-                Arguments.of("fits, but what was asked for is earlier", 10, 5, 3, 10, new Wait()),
                 Arguments.of(
-                        "what was asked for on behalf of the next", 10, 5, 3, 5, new Compute(5)),
+                        "closes the gap from an earlier position", 10, 10, 3, 7, new Compute(7)),
+                Arguments.of(
+                        "contiguous, but an earlier position was requested",
+                        10,
+                        5,
+                        3,
+                        10,
+                        new Wait()),
+                Arguments.of(
+                        "the replay requested on behalf of the next stage",
+                        10,
+                        5,
+                        3,
+                        5,
+                        new Compute(5)),
                 Arguments.of("an older route", 10, NONE, 2, 10, new Stale()),
                 Arguments.of("a route not opened here", 10, NONE, 4, 10, new Stale()),
-                Arguments.of("an older route, asked", 10, 10, 2, 10, new Stale()));
+                Arguments.of("an older route, with a replay pending", 10, 10, 2, 10, new Stale()));
     }
 
     @ParameterizedTest(name = "{0}")

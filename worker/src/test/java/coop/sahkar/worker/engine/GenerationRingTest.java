@@ -59,7 +59,9 @@ class GenerationRingTest {
         ring.start(Routes.start(Routes.ticket(1, 1, route, 100), 7, PROMPT, 40, sink));
         ring.settle();
         StageStats head = ring.worker("w0").stats();
-        assertThat(head.soloOverheadMicros()).as("three messages, three turns").isEqualTo(600);
+        assertThat(head.soloOverheadMicros())
+                .as("three messages and three engine steps")
+                .isEqualTo(600);
         assertThat(head.soloRoundTripMicros()).isEqualTo(12_600);
         assertThat(ring.worker("w1").stats().soloOverheadMicros()).isZero();
     }

@@ -116,7 +116,7 @@ class LogOnDiskTest {
         disk.settle();
         int start = log.start();
         assertThat(start)
-                .as("what the disk did not take, and all before")
+                .as("the failed write and all earlier positions are dropped")
                 .isGreaterThanOrEqualTo(9);
         assertKept(start, 15);
         disk.full = false;
@@ -138,7 +138,7 @@ class LogOnDiskTest {
         assertThat(many.start()).isZero();
         append(many, LogDisk.MAX_PENDING_WRITES, LogDisk.MAX_PENDING_WRITES + 1);
         assertThat(slow.tasks).hasSize(LogDisk.MAX_PENDING_WRITES);
-        assertThat(many.start()).as("all of it is given up").isEqualTo(many.end());
+        assertThat(many.start()).as("all positions are dropped").isEqualTo(many.end());
         slow.settle();
         append(many, many.end(), many.end() + 3);
         slow.settle();

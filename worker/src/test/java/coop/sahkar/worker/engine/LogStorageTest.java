@@ -67,7 +67,7 @@ class LogStorageTest {
                 .isEqualTo("rwx------");
         PrivateFile file = PrivateFile.create(folder);
         file.write(ByteBuffer.wrap(new byte[10]), 3);
-        assertThat(folder).as("it has no name").isEmptyDirectory();
+        assertThat(folder).as("the file is unlinked").isEmptyDirectory();
         assertThat(modesOfOpenFiles()).containsExactly("rw-------");
         assertThatThrownBy(() -> file.read(ByteBuffer.allocate(10), 4))
                 .isInstanceOf(EOFException.class);

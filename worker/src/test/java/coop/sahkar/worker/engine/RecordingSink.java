@@ -78,7 +78,7 @@ public class RecordingSink implements GenerationSink {
 
     private void stillRuns() {
         if (over()) {
-            throw new AssertionError("a word after the last");
+            throw new AssertionError("received an event after the generation ended");
         }
     }
 }

@@ -63,9 +63,9 @@ class RepairFuzzTest {
             awaited += ring.awaitedGuesses;
             readBack += ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum();
         }
-        assertThat(readBack).as("pages that were sent again from disk").isPositive();
-        assertThat(awaited).as("guesses that were waited for").isPositive();
-        assertThat(moved).as("sessions whose KV went over").isPositive();
+        assertThat(readBack).as("pages resent from disk").isPositive();
+        assertThat(awaited).as("waits for draft tokens").isPositive();
+        assertThat(moved).as("KV cache transfers").isPositive();
     }
 
     private void play(int seed) {

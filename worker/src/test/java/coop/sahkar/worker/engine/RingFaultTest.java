@@ -39,11 +39,11 @@ class RingFaultTest {
 
     private static void goOnUntil(RingSimulation ring, BooleanSupplier reached) {
         while (!reached.getAsBoolean()) {
-            assertThat(ring.step()).as("came to rest too early").isTrue();
+            assertThat(ring.step()).as("the ring has work left").isTrue();
         }
     }
 
-    @ParameterizedTest(name = "w{0} forgets, logs of {1} bytes")
+    @ParameterizedTest(name = "w{0} restarts, logs of {1} bytes")
     @CsvSource({"1, 1000000", "2, 1000000", "1, 160", "2, 160", "1, 0", "2, 0"})
     void aStageThatLosesItsKvIsFilledAgain(int index, long logBytes) {
         RingSimulation ring = ring(logBytes);
@@ -96,7 +96,7 @@ class RingFaultTest {
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         Problem problem = problem();
         assertThat(problem.kind()).isEqualTo(Problem.Kind.OVERLOADED);
-        assertThat(problem.message()).contains("60 positions").contains("needs 120");
+        assertThat(problem.message()).contains("60 tokens of KV cache free").contains("needs 120");
         assertThat(problem.retryAfterMillis()).isPositive();
         ring.settle();
         GenerationRingTest.assertAllFree(ring);
@@ -281,7 +281,7 @@ class RingFaultTest {
         ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, other));
         ring.settle();
         assertThat(problem().kind()).isEqualTo(Problem.Kind.INTERNAL);
-        assertThat(problem().message()).contains("w2").contains("nothing to choose from");
+        assertThat(problem().message()).contains("w2").contains("no token can be sampled");
         assertThat(ComputeFaults.matches(problem())).as("the request's own fault").isFalse();
         assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
         GenerationRingTest.assertAllFree(ring);
@@ -298,7 +298,7 @@ class RingFaultTest {
         ring.settle();
         assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
         assertThat(late.problem).isNotNull();
-        assertThat(late.problem.message()).contains("w1 is giving up blocks");
+        assertThat(late.problem.message()).contains("w1 is draining layers");
         GenerationRingTest.assertAllFree(ring);
     }
 

@@ -53,8 +53,8 @@ class RingFuzzTest {
                 throw new AssertionError("seed " + seed, e);
             }
         }
-        assertThat(readBack).as("pages that were sent again from disk").isPositive();
-        assertThat(foreseen).as("tokens that were begun before they came").isGreaterThan(SEEDS);
+        assertThat(readBack).as("pages resent from disk").isPositive();
+        assertThat(foreseen).as("decodes started before their input arrived").isGreaterThan(SEEDS);
     }
 
     private static RingSimulation play(int seed) {

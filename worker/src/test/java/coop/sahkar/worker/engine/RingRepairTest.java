@@ -49,7 +49,7 @@ class RingRepairTest {
 
     private void goOnUntil(BooleanSupplier reached) {
         while (!reached.getAsBoolean()) {
-            assertThat(ring.step()).as("came to rest too early").isTrue();
+            assertThat(ring.step()).as("the ring has work left").isTrue();
         }
     }
 
@@ -79,7 +79,7 @@ class RingRepairTest {
         ring.worker(leaver).core.leave();
         goOnUntil(() -> !sink.routes.isEmpty());
         goOnUntil(() -> ring.worker(leaver).core.sessions().isEmpty());
-        assertThat(sink.over()).as("it went on elsewhere").isFalse();
+        assertThat(sink.over()).as("the generation continues on the replacement").isFalse();
         ring.settle();
         assertWhole();
         int rows = PROMPT.length + Routes.expected(PROMPT, SEED, MOST).size() - 1;
@@ -302,7 +302,7 @@ class RingRepairTest {
             again += survivor ? all - rows : 0;
             long counted = ring.worker(stage.workerId()).stats().rowsRecomputed();
             assertThat(counted)
-                    .as("rows counted as computed again by %s", stage.workerId())
+                    .as("rows counted as recomputed by %s", stage.workerId())
                     .isBetween((long) (survivor ? all - rows : tokensBefore), (long) all);
             assertThat(before.getOrDefault(stage.workerId(), 0) > 0).isEqualTo(survivor);
         }

@@ -303,7 +303,7 @@ final class RingSimulation {
                 return;
             }
         }
-        throw new AssertionError("the ring does not come to rest");
+        throw new AssertionError("the ring never becomes idle");
     }
 
     /** Lets time pass, tick by tick, with all that follows from it. */

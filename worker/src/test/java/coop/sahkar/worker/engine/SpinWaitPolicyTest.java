@@ -80,7 +80,7 @@ class SpinWaitPolicyTest {
         }
         assertThat(rhythm.isMachineBusy()).isFalse();
         rhythm.onMessageFound(SpinWaitPolicy.PREEMPTED_NANOS + 1);
-        assertThat(rhythm.isMachineBusy()).as("what was seen before is forgotten").isFalse();
+        assertThat(rhythm.isMachineBusy()).as("earlier preemptions no longer count").isFalse();
     }
 
     @Test

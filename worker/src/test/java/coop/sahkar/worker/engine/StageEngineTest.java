@@ -195,13 +195,13 @@ class StageEngineTest {
         StageEngine head = ring(1, EngineLimits.DEFAULT);
         stage().beforeCompute =
                 () -> {
-                    throw new StageLostException("the card is gone");
+                    throw new StageLostException("the GPU is gone");
                 };
         RecordingSink sink = new RecordingSink();
         head.start(Routes.start(Routes.ticket(1, 1, Routes.even(1), 120), 1, PROMPT, 30, sink));
         awaitEnd(sink);
         assertThat(sink.problem).isNotNull();
-        soon().until(() -> states.getLast().equals("w0 FAILEDthe card is gone"));
+        soon().until(() -> states.getLast().equals("w0 FAILEDthe GPU is gone"));
     }
 
     @Test
@@ -281,7 +281,7 @@ class StageEngineTest {
                 new RecordingSink() {
                     @Override
                     public void onDelta(int position, int[] committed, String shown) {
-                        throw new IllegalStateException("the reader is gone");
+                        throw new IllegalStateException("the client is gone");
                     }
                 };
         RecordingSink good = new RecordingSink();

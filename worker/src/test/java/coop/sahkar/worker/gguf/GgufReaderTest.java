@@ -186,15 +186,15 @@ class GgufReaderTest {
             deep.u32(ARRAY).u64(1);
         }
         return Stream.of(
-                Arguments.of("a download that did not end", new GgufBytes()),
-                Arguments.of("a download that did not end", new GgufBytes().u64(0).u64(0)),
+                Arguments.of("as an incomplete download does", new GgufBytes()),
+                Arguments.of("as an incomplete download does", new GgufBytes().u64(0).u64(0)),
                 Arguments.of(
                         "begins with \"Entry not found\"", new GgufBytes().raw("Entry not found")),
                 Arguments.of("older than GGUF", new GgufBytes().raw("tjgg").u64(3)),
                 Arguments.of("unpack it first", new GgufBytes().raw("7z").u64(3)),
                 Arguments.of("does not begin with the letters", new GgufBytes().raw("GGML").u64(3)),
                 Arguments.of(
-                        "name a file that ends in .gguf", new GgufBytes().raw("# Read me first")),
+                        "give a .gguf file or a hub model", new GgufBytes().raw("# Read me first")),
                 Arguments.of(
                         "run 'git lfs pull'",
                         new GgufBytes().raw("version https://git-lfs.github.com/spec/v1\n")),
@@ -224,7 +224,7 @@ class GgufReaderTest {
                         "the value of k is 2, which is neither",
                         GgufBytes.header(3, 0, 1).text("k").u32(7).u8(2).data(64)),
                 Arguments.of(
-                        "key k stands in it twice",
+                        "key k appears twice",
                         GgufBytes.header(3, 0, 2).text("k").u32(0).u8(1).text("k").u32(0).u8(1)),
                 Arguments.of(
                         "elements in the value of k, more than",
@@ -247,15 +247,15 @@ class GgufReaderTest {
                 Arguments.of("impossible shape", oneTensor(Q4_0, 0, 33)),
                 Arguments.of("has the type 4,", oneTensor(4, 0, 32)),
                 Arguments.of("has the type 4294967295,", oneTensor(-1, 0, 32)),
-                Arguments.of("no multiple of 32", oneTensor(F32, 4, 4)),
-                Arguments.of("no multiple of 32", oneTensor(F32, -32, 4)),
+                Arguments.of("not a multiple of 32", oneTensor(F32, 4, 4)),
+                Arguments.of("not a multiple of 32", oneTensor(F32, -32, 4)),
                 Arguments.of("past the end", oneTensor(F32, 0, 17)),
                 Arguments.of("past the end", oneTensor(F32, huge - 31, 4)),
                 Arguments.of(
                         "a tensor's name has 64 bytes",
                         GgufBytes.header(3, 1, 0).tensor("n".repeat(64), F32, 0, 4).data(64)),
                 Arguments.of(
-                        "the tensor a stands in it twice",
+                        "the tensor a appears twice",
                         GgufBytes.header(3, 2, 0)
                                 .tensor("a", F32, 0, 4)
                                 .tensor("a", F32, 32, 4)

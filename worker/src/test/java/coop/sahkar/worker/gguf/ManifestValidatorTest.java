@@ -115,14 +115,20 @@ class ManifestValidatorTest {
     @Test
     void namesThatLieAreRefused() {
         String name = "blk.1.attn_q.weight";
-        assertProblem(lying(name, one -> named(one, "blk.2.attn_q.weight")), "stands in it twice");
-        assertProblem(lying(name, one -> named(one, "blk.6.attn_q.weight")), "has no place");
-        assertProblem(lying(name, one -> named(one, "blk.01.attn_q.weight")), "has no place");
-        assertProblem(lying(name, one -> named(one, "position_embd.weight")), "has no place");
-        assertProblem(lying(name, one -> named(one, "x".repeat(64))), "longer than ggml takes");
+        assertProblem(lying(name, one -> named(one, "blk.2.attn_q.weight")), "appears twice");
+        assertProblem(
+                lying(name, one -> named(one, "blk.6.attn_q.weight")),
+                "does not belong in a model");
+        assertProblem(
+                lying(name, one -> named(one, "blk.01.attn_q.weight")),
+                "does not belong in a model");
+        assertProblem(
+                lying(name, one -> named(one, "position_embd.weight")),
+                "does not belong in a model");
+        assertProblem(lying(name, one -> named(one, "x".repeat(64))), "longer than ggml allows");
         assertProblem(
                 lying(name, one -> named(one, "blk.1.attn_other.weight")),
-                "block 1 has no tensor attn_q.weight or attn_qkv.weight");
+                "layer 1 has no tensor attn_q.weight or attn_qkv.weight");
         assertProblem(
                 lying("output_norm.weight", one -> named(one, "rope_freqs.weight")),
                 "output_norm.weight is missing");
@@ -132,13 +138,13 @@ class ManifestValidatorTest {
     void metadataThatLiesIsRefused() {
         assertProblem(
                 with(metadata(keys -> keys.u32("llama.block_count", 2000)), honest.tensors()),
-                "llama.block_count must be there and from 1 to 1024");
+                "llama.block_count must be present and between 1 and 1024");
         assertProblem(
                 with(metadata(keys -> keys.u32("llama.block_count", 7)), honest.tensors()),
-                "block 6 has no tensor");
+                "layer 6 has no tensor");
         assertProblem(
                 with(metadata(keys -> keys.u32("llama.embedding_length", 512)), honest.tensors()),
-                "no matrix 512 wide");
+                "not a matrix of width 512");
         assertProblem(
                 with(
                         metadata(keys ->
@@ -150,7 +156,7 @@ class ManifestValidatorTest {
                 "its metadata holds keys of the tokenizer");
         assertProblem(
                 with(metadata(keys -> keys.u32("split.count", 2)), honest.tensors()),
-                "one part of a model in several files");
+                "describes a split model but lists the sizes");
     }
 
     @Test
@@ -207,7 +213,7 @@ class ManifestValidatorTest {
                         honest.keyValues(),
                         honest.tensors(),
                         honest.fileBytes());
-        assertProblem(wrongDigest, "it says digest 0000");
+        assertProblem(wrongDigest, "it declares digest 0000");
         ModelManifest wrongName =
                 new ModelManifest(
                         "../x",
@@ -241,9 +247,9 @@ class ManifestValidatorTest {
         assertThatThrownBy(() -> ModelShape.of(metadata, "it.gguf"))
                 .isInstanceOf(GgufException.class)
                 .hasMessageContaining(
-                        "it.gguf cannot be served: models of the architecture %s are not served: "
+                        "it.gguf cannot be served: models with the architecture %s are not supported: "
                                 .formatted(architecture))
-                .hasMessageContaining("; take ");
+                .hasMessageContaining("; use ");
     }
 
     /** Where llama.cpp tells models apart by their number of blocks, which a shard changes. */

@@ -162,7 +162,7 @@ class ShardMetadataTest {
                                     Map.of()))
                     .isInstanceOf(GgufException.class)
                     .hasMessageContaining(
-                            "llama.attention.head_count_kv is missing, absurd or not given");
+                            "llama.attention.head_count_kv is missing, out of range or not given");
         }
     }
 

@@ -51,7 +51,7 @@ class SplitFileTest {
         assertThatThrownBy(() -> GgufFile.open(parts.get(1)))
                 .hasMessageContaining("part 2 of a model in 4 files")
                 .hasMessageEndingWith(
-                        "not beside it: big-00001-of-00004.gguf, big-00003-of-00004.gguf");
+                        "download the missing parts into the same folder: big-00001-of-00004.gguf, big-00003-of-00004.gguf");
     }
 
     @Test
@@ -59,10 +59,10 @@ class SplitFileTest {
         List<Path> parts = SplitFiles.write(whole, directory, "big", 2, false);
         Path renamed = Files.move(parts.get(1), directory.resolve("second.gguf"));
         assertThatThrownBy(() -> GgufFile.open(renamed))
-                .hasMessageContaining("call them NAME-00001-of-00002.gguf");
+                .hasMessageContaining("name them NAME-00001-of-00002.gguf");
         Files.copy(parts.get(0), parts.get(1));
         assertThatThrownBy(() -> GgufFile.open(parts.get(0)))
-                .hasMessageContaining("says that it is part 1 of 2, and stands where part 2 of 2");
+                .hasMessageContaining("is part 1 of 2, but is named as part 2 of 2");
     }
 
     @Test
@@ -78,7 +78,7 @@ class SplitFileTest {
                 StandardCopyOption.REPLACE_EXISTING);
         assertThatThrownBy(() -> GgufFile.open(parts.get(0)))
                 .isInstanceOf(GgufException.class)
-                .hasMessageContaining("promises");
+                .hasMessageContaining("declares");
     }
 
     @Test

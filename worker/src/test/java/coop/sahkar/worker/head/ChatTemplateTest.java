@@ -190,7 +190,7 @@ final class ChatTemplateTest {
                         "<s><start_of_turn>user\nHi {{ 1 + 1 }}<end_of_turn>\n"
                                 + "<start_of_turn>model\nYo<end_of_turn>\n<start_of_turn>model\n");
         assertThat(render(source, SYSTEM, MORE))
-                .as("what the template refuses is said in fewer turns")
+                .as("a system message that the template rejects is merged into the user's")
                 .startsWith("<s><start_of_turn>user\nBe kind. \n\nMore<end_of_turn>");
         assertThat(ChatTemplate.of(source, "<s>", "</s>").check()).isEmpty();
     }

@@ -57,7 +57,7 @@ final class HarmonyTranslatorTest {
             assertThat(called(answer).name(0)).isEqualTo("home/weather.now");
             assertThat(called(answer).arguments(0)).isEqualTo(arguments);
             assertThat(called(text(header + "<|message|>" + arguments)).arguments(0))
-                    .as("without the token that ends it")
+                    .as("without the end token")
                     .isEqualTo(arguments);
         }
     }

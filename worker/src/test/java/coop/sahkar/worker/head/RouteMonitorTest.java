@@ -115,7 +115,7 @@ class RouteMonitorTest {
             answers(round, 2, 8, 8, 8);
             watch.onProbeReply(computing(2, round));
             answers(round, 1, 9, 9, 9);
-            Verdict cut = new Lost(List.of(2), "gets nothing from the stage before it");
+            Verdict cut = new Lost(List.of(2), "receives nothing from the upstream stage");
             assertThat(after(0)).isEqualTo(round == 1 ? new Retransmit() : cut);
         }
     }
@@ -169,7 +169,8 @@ class RouteMonitorTest {
                 assertThat(last).isEqualTo(new Retransmit());
             }
         }
-        assertThat(last).isEqualTo(new Lost(List.of(2), "gets nothing from the stage before it"));
+        assertThat(last)
+                .isEqualTo(new Lost(List.of(2), "receives nothing from the upstream stage"));
     }
 
     @Test
@@ -242,8 +243,7 @@ class RouteMonitorTest {
                 new ProbeResponse(SESSION, 1, 1, 1, true, 9, 9, true, 9, 370_000, 15_000));
         watch.onProbeReply(
                 new ProbeResponse(SESSION, 1, 2, 1, true, 9, 9, true, 9, 11_000, 10_000));
-        assertThat(after(0))
-                .isEqualTo(new Lost(List.of(1), "takes 25 times as long as it used to"));
+        assertThat(after(0)).isEqualTo(new Lost(List.of(1), "is 25 times slower than usual"));
     }
 
     @Test

@@ -115,7 +115,7 @@ final class ToolCallTranslatorTest {
         assertThat(told(translated(format, written, 9_999, new Random(0)))).isEqualTo(expected);
         for (int seed = 0; seed < 50; seed++) {
             assertThat(told(translated(format, written, 1 + seed % 9, new Random(seed))))
-                    .as("cut by %d", seed)
+                    .as("split with seed %d", seed)
                     .isEqualTo(expected);
         }
     }

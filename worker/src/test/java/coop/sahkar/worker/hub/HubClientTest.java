@@ -96,11 +96,11 @@ class HubClientTest {
             delimiter = '|',
             value = {
                 "user/tiny:Q5_K_M | has no Q5_K_M; it has BF16, Q2_K, Q4_K_M, Q8_0",
-                "user/tiny:Q2_K | lacks files at the hub: lost-Q2_K-00001-of-00002.gguf",
+                "user/tiny:Q2_K | parts of the model are missing from the hub: lost-Q2_K-00001-of-00002.gguf",
                 "user/tiny/other.gguf | has no GGUF file other.gguf; it has",
-                "user/original | has no GGUF file, which is what pools serve; take hf.co/user/original-GGUF",
-                "user/wrong | there is no hf.co/user/wrong that can be seen without an account; check the name",
-                "other/tiny | take hf.co/user/tiny, or name the token"
+                "user/original | has no GGUF file, which pools require; try hf.co/user/original-GGUF",
+                "user/wrong | hf.co/user/wrong does not exist or is not accessible without an account; check the name",
+                "other/tiny | try hf.co/user/tiny, or set HF_TOKEN"
             })
     void saysWhatThereIsInstead(String typed, String sentence) {
         assertThatThrownBy(() -> find(typed))

@@ -50,7 +50,7 @@ class ModelSelectorTest {
         ":Q8_0, gpt-oss-20b-MXFP4.gguf=12000 eagle3-gpt-oss-20b-Q8_0.gguf=900, has no Q8_0; it has MXFP4",
         ":F16, x-Q4_0.gguf=5000 x-F16-MTP.gguf=800, has no F16; it has Q4_0",
         "'', mtp-x-Q8_0.gguf=500, (mtp-x-Q8_0.gguf); name the repository of the model itself",
-        "'', x-8B-Q4_0.gguf=5000 x-1B-Q4_0.gguf=600, 'name one: x-8B-Q4_0.gguf, x-1B-Q4_0.gguf'"
+        "'', x-8B-Q4_0.gguf=5000 x-1B-Q4_0.gguf=600, 'specify one: x-8B-Q4_0.gguf, x-1B-Q4_0.gguf'"
     })
     void neverFallsBackToASidecar(String suffix, String listing, String message) {
         assertThatThrownBy(() -> choose(suffix, listing)).hasMessageEndingWith(message);

@@ -115,6 +115,6 @@ class LlamaLibraryTest {
         Files.copy(other, folder.resolve(System.mapLibraryName("llama")));
         assertThatThrownBy(() -> LlamaLibrary.inDirectory(folder))
                 .isInstanceOf(StageException.class)
-                .hasMessageContaining("a release of llama.cpp that Sahkar does not know");
+                .hasMessageContaining("a release of llama.cpp that Sahkar does not support");
     }
 }

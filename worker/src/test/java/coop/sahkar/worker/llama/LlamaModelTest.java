@@ -54,7 +54,7 @@ class LlamaModelTest {
             assertThatThrownBy(() -> LlamaModel.load(library, file, 0))
                     .isInstanceOf(StageException.class)
                     .hasMessageContaining("damaged.gguf")
-                    .hasMessageContaining("fetch the file again");
+                    .hasMessageContaining("download the file again");
         }
     }
 
@@ -108,7 +108,7 @@ class LlamaModelTest {
             StageOptions options = TestModels.options(64, 1, 8);
             assertThatThrownBy(() -> model.openStage(new Span(0, 3), 6, options))
                     .isInstanceOf(StageException.class)
-                    .hasMessageContaining("holds 6 blocks, not the blocks [0, 3) of 6");
+                    .hasMessageContaining("has 6 layers, which does not match layers [0, 3) of 6");
             assertThatThrownBy(() -> model.openStage(new Span(2, 8), 6, options))
                     .isInstanceOf(StageException.class);
             assertThatThrownBy(() -> model.openUnsplit(TestModels.options(1024, 65, 8)))

@@ -141,7 +141,7 @@ class LlamaStageTest {
                     .hasMessageContaining("token -1");
             assertThatThrownBy(() -> stage.computeEarly(0, _ -> touches(stage), _ -> {}))
                     .isInstanceOf(IllegalStateException.class)
-                    .hasMessageContaining("under way");
+                    .hasMessageContaining("while a batch is in progress");
             assertThat(feed(stage, rows, 0, 10, 11)).isEqualTo(next);
             assertThat(feed(stage, rows, 1, 0, 1)).doesNotContain(Float.NaN);
         }
@@ -225,9 +225,9 @@ class LlamaStageTest {
                 LlamaStage stage = model.openUnsplit(TestModels.options(128, 2, ROWS))) {
             BatchInput rows = rows(arena, stage);
             int cells = stage.shape().kvCells();
-            assertThat(stage.offload(0, Long.MAX_VALUE)).as("of nothing").isNull();
+            assertThat(stage.offload(0, Long.MAX_VALUE)).as("an empty sequence").isNull();
             feed(stage, rows, 0, 0, 30);
-            assertThat(stage.offload(0, 1000)).as("in too little memory").isNull();
+            assertThat(stage.offload(0, 1000)).as("with too little memory").isNull();
             try (OffloadedKv parked = parked(stage, 0)) {
                 feed(stage, rows, 1, 0, cells);
                 assertThat(stage.restore(parked, 0)).isFalse();

@@ -336,7 +336,7 @@ class ShardExactnessTest {
             rows.add(3, known, 0, true);
             assertThatThrownBy(() -> stage.compute(rows))
                     .isInstanceOf(StageException.class)
-                    .hasMessageContaining("this model knows %d positions".formatted(known));
+                    .hasMessageContaining("this model supports %d positions".formatted(known));
         }
     }
 

@@ -139,10 +139,10 @@ class TokenGrammarTest {
                 for (String call : callsWithin(syntax)) {
                     assertThat(mayEnd(library, model, sampling, call)).as(call).isTrue();
                     assertThatThrownBy(() -> mayEnd(library, model, sampling, call + "!"))
-                            .hasMessageContaining("left its grammar");
+                            .hasMessageContaining("violates its grammar");
                     String bad = call.replace("add", "odd");
                     assertThatThrownBy(() -> mayEnd(library, model, sampling, bad))
-                            .hasMessageContaining("left its grammar");
+                            .hasMessageContaining("violates its grammar");
                     String half = call.substring(0, call.indexOf(": {}"));
                     assertThat(mayEnd(library, model, sampling, half)).as(half).isFalse();
                 }
@@ -180,7 +180,7 @@ class TokenGrammarTest {
                 assertThat(mayEnd(library, model, sampling, call.getValue())).isTrue();
                 String unknown = call.getValue().replace("add", "odd");
                 assertThatThrownBy(() -> mayEnd(library, model, sampling, unknown))
-                        .hasMessageContaining("left its grammar");
+                        .hasMessageContaining("violates its grammar");
                 for (String text :
                         List.of(
                                 "{\"type\": \"fruit\"}",
@@ -266,7 +266,7 @@ class TokenGrammarTest {
             MemorySegment logits = noise(model.vocabulary().size(), 1);
             assertThatThrownBy(() -> sampler.sample(logits, PROMPT + 1, history))
                     .isInstanceOf(IllegalStateException.class)
-                    .hasMessageContaining("left its grammar");
+                    .hasMessageContaining("violates its grammar");
         }
     }
 

@@ -174,7 +174,7 @@ class EncryptedRingTest {
 
     @Test
     void nobodySpeaksForAnother() throws Exception {
-        assertThat(refusalOf("w7", "w0")).contains("showed the certificate of worker w7");
+        assertThat(refusalOf("w7", "w0")).contains("presented the certificate of worker w7");
     }
 
     @Test
@@ -183,7 +183,7 @@ class EncryptedRingTest {
         try (RawLink link = RawLink.over(Coop.dial(shown, port()))) {
             link.send(hello("w7"));
             assertThat(link.lastReply().getRefused().getMessage())
-                    .contains("showed the certificate of coordinator w7");
+                    .contains("presented the certificate of coordinator w7");
         }
         honest();
     }
@@ -197,7 +197,7 @@ class EncryptedRingTest {
                                         .setTicket(Tickets.toWire(ticket))
                                         .setStage(1))
                         .build();
-        assertThat(refusalOf("w7", "w7", open)).contains("only the stage before may");
+        assertThat(refusalOf("w7", "w7", open)).contains("only the previous stage may");
     }
 
     @Test
@@ -206,7 +206,7 @@ class EncryptedRingTest {
                 RingMessageEncoder.toWire(
                         new AddressedMessage(Pool.frames(Pool.frame(ticket, 1, 1)), 2),
                         HiddenCodec.F32);
-        assertThat(refusalOf("w7", "w7", frames)).contains("by its ticket only");
+        assertThat(refusalOf("w7", "w7", frames)).contains("according to the ticket, only");
     }
 
     @Test

@@ -126,12 +126,12 @@ final class HostilePeerTest {
 
     @Test
     void helloMustComeFirstAndOnceAndNameAnIdAndACodec() throws IOException {
-        assertThat(refusalOf(frame(f -> f))).contains("begins with a hello");
+        assertThat(refusalOf(frame(f -> f))).contains("must begin with a hello");
     }
 
     @Test
     void aSecondHelloIsRefused() throws IOException {
-        assertThat(refusalOf(hello("x"), hello("x"))).contains("twice");
+        assertThat(refusalOf(hello("x"), hello("x"))).contains("second hello");
     }
 
     @Test
@@ -139,7 +139,7 @@ final class HostilePeerTest {
         KvWanted wanted =
                 KvWanted.newBuilder().setTicket(Tickets.toWire(ticket)).setStage(2).build();
         assertThat(refusalOf(hello("x"), RingMessage.newBuilder().setKvWanted(wanted).build()))
-                .contains("asks for KV which by its ticket it may not have");
+                .contains("does not allow worker x to request this KV cache");
     }
 
     @Test
@@ -153,12 +153,12 @@ final class HostilePeerTest {
                         .setBytes(Limits.MAX_KV_BYTES + 1L)
                         .build();
         assertThat(refusalOf(hello("x"), RingMessage.newBuilder().setKvPart(part).build()))
-                .contains("sent KV that nobody takes");
+                .contains("sent a KV part that exceeds the limits");
     }
 
     @Test
     void anEmptyIdIsRefused() throws IOException {
-        assertThat(refusalOf(hello(""))).contains("worker's id");
+        assertThat(refusalOf(hello(""))).contains("A worker id must have");
     }
 
     @Test
@@ -170,7 +170,7 @@ final class HostilePeerTest {
     @Test
     void aMessageOfAnUnknownKindIsRefused() throws IOException {
         RingMessage unknown = RingMessage.parseFrom(new byte[] {(byte) 0x98, 6, 1});
-        assertThat(refusalOf(hello("x"), unknown)).contains("cannot be read");
+        assertThat(refusalOf(hello("x"), unknown)).contains("sent an unrecognized message");
     }
 
     @Test
@@ -179,12 +179,12 @@ final class HostilePeerTest {
         link.send(hello("x"));
         link.sendLength(0);
         assertThat(link.reply().hasWelcome()).isTrue();
-        assertThat(refusalOf(hello("x"))).contains("twice");
+        assertThat(refusalOf(hello("x"))).contains("second hello");
     }
 
     @Test
     void aForeignSessionsFramesAreRefused() throws IOException {
-        assertThat(refusalOf(hello("mallory"), frame(f -> f))).contains("only the stage before");
+        assertThat(refusalOf(hello("mallory"), frame(f -> f))).contains("only the previous stage");
     }
 
     @Test
@@ -200,7 +200,7 @@ final class HostilePeerTest {
         SessionFailed failed =
                 SessionFailed.newBuilder().setSessionHigh(1).setSessionLow(1).setEpoch(1).build();
         assertThat(refusalOf(hello("w2"), RingMessage.newBuilder().setFailed(failed).build()))
-                .contains("for the head");
+                .contains("addressing the head");
     }
 
     @Test
@@ -214,7 +214,7 @@ final class HostilePeerTest {
 
     @Test
     void aStolenTicketIsRefused() throws IOException {
-        assertThat(refusalOf(hello("mallory"), open(o -> o))).contains("only the stage before");
+        assertThat(refusalOf(hello("mallory"), open(o -> o))).contains("only the previous stage");
     }
 
     @Test
@@ -244,7 +244,7 @@ final class HostilePeerTest {
     @Test
     void tooFewBytesAreRefused() throws IOException {
         RingMessage bad = frame(f -> f.setHidden(f.getHidden().substring(1)));
-        assertThat(refusalOfNeighbour(bad)).contains("63 bytes").contains("64 are right");
+        assertThat(refusalOfNeighbour(bad)).contains("63 bytes").contains("expected 64");
     }
 
     @Test
@@ -291,7 +291,8 @@ final class HostilePeerTest {
     void garbageBytesEndTheLinkOnly() throws IOException {
         link.send(hello("x"));
         link.sendBytes(new byte[] {(byte) 0xff, (byte) 0xff, 1, 2, 3});
-        assertThat(link.lastReply().getRefused().getMessage()).contains("cannot be read");
+        assertThat(link.lastReply().getRefused().getMessage())
+                .contains("sent an unrecognized message");
         await().until(() -> !pool.worker(1).inbox.lost.isEmpty());
         assertThat(pool.worker(1).inbox.lost).allMatch(lost -> lost.startsWith("x: "));
         honest(1);

@@ -99,7 +99,7 @@ final class RingTest {
             heir.send(leaver, wanted);
             await().until(() -> heir.inbox.messages.size() == 2);
             StageMessage.KvChunk none = heir.inbox.of(StageMessage.KvChunk.class).getFirst();
-            assertThat(none.positions()).as("worker 0 has no such blocks").isZero();
+            assertThat(none.positions()).as("worker 0 does not hold these layers").isZero();
             StageShape shape = new StageShape(heir.stage.span(), 6, Pool.WIDTH, 0, 64, 2, 8);
             leaver.ring.directory().register(Pool.MODEL, shape, leaver.inbox);
             heir.send(leaver, wanted);
@@ -113,7 +113,9 @@ final class RingTest {
                     heir, new StageMessage.KvChunk(id, 2, "w9", 2, 8, 4, new int[] {5, 6}, piece));
             await().until(() -> heir.inbox.messages.size() == 3);
             StageMessage.KvChunk part = heir.inbox.of(StageMessage.KvChunk.class).getLast();
-            assertThat(part.workerId()).as("who sent it, not whom it names").isEqualTo("w0");
+            assertThat(part.workerId())
+                    .as("the actual sender, not the claimed one")
+                    .isEqualTo("w0");
             assertThat(part.data()).isEqualTo(piece);
             assertThat(part.tokens()).containsExactly(5, 6);
             assertThat(part.offset()).isEqualTo(4);
@@ -198,7 +200,8 @@ final class RingTest {
                 sent++;
             }
             assertThat(head.inbox.lost).hasSize(1);
-            assertThat(head.inbox.lost.getFirst()).startsWith("w1: 4096 messages");
+            assertThat(head.inbox.lost.getFirst())
+                    .startsWith("w1: its send queue is full: 4096 messages");
         }
     }
 
@@ -325,7 +328,7 @@ final class RingTest {
                     .send(stranger, new StageMessage.Open(ticket, 1, Pool.GREEDY));
             await().until(() -> !pool.worker(0).inbox.lost.isEmpty());
             assertThat(pool.worker(0).inbox.lost.getFirst())
-                    .isEqualTo("w9: another worker answers there: w1");
+                    .isEqualTo("w9: a different worker is at that address: w1");
             assertThat(pool.worker(1).inbox.messages).isEmpty();
         }
     }

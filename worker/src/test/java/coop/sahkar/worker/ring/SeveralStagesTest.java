@@ -41,7 +41,7 @@ class SeveralStagesTest {
             await().until(() -> first.inbox.messages.contains(new Progress(ID, 1, 2)));
             first.send(middle, new Close(ID, 1));
             await().until(() -> middle.inbox.messages.contains(new Close(ID, 1)));
-            assertThat(first.ring.directory().sessionCount()).as("the tail's").isEqualTo(1);
+            assertThat(first.ring.directory().sessionCount()).as("the tail's session").isEqualTo(1);
             middle.ring.links().send(tail, new Close(ID, 1));
             await().until(() -> last.messages.contains(new Close(ID, 1)));
             assertThat(first.ring.directory().sessionCount()).isZero();

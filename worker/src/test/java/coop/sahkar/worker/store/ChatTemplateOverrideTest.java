@@ -51,13 +51,13 @@ class ChatTemplateOverrideTest {
     @Test
     void whatIsNoTemplateIsRefusedInASentence() throws IOException {
         assertThatThrownBy(() -> ChatTemplateOverride.read("lama3"))
-                .hasMessageContaining("known by name: chatml, gemma, llama3, phi3, zephyr");
+                .hasMessageContaining("built-in templates: chatml, gemma, llama3, phi3, zephyr");
         Path image = Files.write(directory.resolve("image"), new byte[] {(byte) 0x89, 'P', 'N'});
         assertThatThrownBy(() -> ChatTemplateOverride.read(image.toString()))
                 .hasMessageEndingWith("is no text; save it as UTF-8");
         Path empty = Files.writeString(directory.resolve("empty"), "\n");
         assertThatThrownBy(() -> ChatTemplateOverride.read(empty.toString()))
-                .hasMessageContaining("holds no chat template; take another file, or one of");
+                .hasMessageContaining("contains no chat template; use another file or one of");
     }
 
     @ParameterizedTest

@@ -49,7 +49,8 @@ final class FakeSource implements Source {
                 throw new SourceException(SourceException.Kind.UNAVAILABLE, "it is down");
             }
             if (lacking.contains(piece.name())) {
-                throw new SourceException(SourceException.Kind.MISSING_PIECE, "it lacks it");
+                throw new SourceException(
+                        SourceException.Kind.MISSING_PIECE, "the piece is missing");
             }
             give(piece, from, sink, cancellation);
         } finally {
@@ -62,7 +63,8 @@ final class FakeSource implements Source {
         for (long at = from; at < piece.bytes(); at += STEP_BYTES) {
             cancellation.throwIfCancelled();
             if (at - from >= breaksAfter) {
-                throw new SourceException(SourceException.Kind.UNAVAILABLE, "it broke off");
+                throw new SourceException(
+                        SourceException.Kind.UNAVAILABLE, "the download was interrupted");
             }
             int count = (int) Math.min(STEP_BYTES, piece.bytes() - at);
             byte[] part = new byte[count];

@@ -208,7 +208,7 @@ class PieceFetcherTest {
         bad.lies = true;
         assertThatThrownBy(() -> fetch(bad))
                 .isInstanceOf(StoreException.class)
-                .hasMessageContaining("bad: it sent other bytes");
+                .hasMessageContaining("bad: the data that it sent for");
     }
 
     @Test
@@ -248,7 +248,7 @@ class PieceFetcherTest {
                         new Download(queue, () -> {}, 100, time)
                                 .transfer(1000, _ -> true, new Cancellation()))
                 .isInstanceOf(SourceException.class)
-                .hasMessageContaining("more than it was asked for");
+                .hasMessageContaining("more bytes than requested");
     }
 
     @Test

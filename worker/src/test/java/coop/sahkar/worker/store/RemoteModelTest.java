@@ -120,7 +120,7 @@ class RemoteModelTest {
             hub.lies = true;
             assertThatThrownBy(() -> one.scan(1, ProgressListener.NONE))
                     .isInstanceOf(StoreException.class)
-                    .hasMessageContaining("other bytes for the file tiny-Q8_0.gguf");
+                    .hasMessageContaining("sent for the file tiny-Q8_0.gguf does not match");
         }
     }
 

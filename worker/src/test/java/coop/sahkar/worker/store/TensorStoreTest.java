@@ -122,7 +122,9 @@ class TensorStoreTest {
         source.given.set(0);
         TensorStore again = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         assertThat(again.shards()).containsExactly(new ShardKey(Pieces.MODEL, new Span(0, 2)));
-        assertThat(again.find(Pieces.MODEL, "t0")).as("others can have it at once").isPresent();
+        assertThat(again.find(Pieces.MODEL, "t0"))
+                .as("immediately available to other workers")
+                .isPresent();
         obtain(again).close();
         assertThat(source.given).hasValue(0);
         assertThat(again.find(Pieces.MODEL, "t0")).isPresent();
@@ -242,7 +244,7 @@ class TensorStoreTest {
         store.setLastCopies(List.of(new ShardKey(Pieces.MODEL, span)));
         StoredKey second = StoredKey.shard(Pieces.MODEL, new Span(4, 6));
         assertThatThrownBy(() -> obtain(store, second, file.layout(), source))
-                .hasMessageContaining("lies nowhere else");
+                .hasMessageContaining("have no other copy");
         assertThat(last.path()).exists();
         store.setLastCopies(List.of());
         obtain(store, second, file.layout(), source).close();

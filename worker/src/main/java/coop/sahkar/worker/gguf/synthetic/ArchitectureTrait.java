@@ -184,7 +184,9 @@ enum ArchitectureTrait {
                 traits.addAll(EnumSet.of(POST_ATTENTION_NORM, MTP));
                 yield traits;
             }
-            default -> throw new IllegalArgumentException("what " + architecture + " has is open");
+            default ->
+                    throw new IllegalArgumentException(
+                            "the traits of " + architecture + " are not defined");
         };
     }
 }

@@ -75,7 +75,8 @@ final class RandomBlocks {
                     NVFP4,
                     Q1_0,
                     Q2_0 ->
-                    throw new IllegalArgumentException("no random weights in " + type);
+                    throw new IllegalArgumentException(
+                            "random weights are not supported for " + type);
         }
     }
 

@@ -60,7 +60,9 @@ public record RandomModel(
     private static final int TEST_EXPERTS = 4;
 
     public RandomModel {
-        require(TYPES.contains(type), "random weights are made in " + TYPES + ", not in " + type);
+        require(
+                TYPES.contains(type),
+                "random weights support the types " + TYPES + ", not " + type);
         require(
                 blocks > 0 && width > 0 && headLength > 0 && feedForward > 0 && context > 0,
                 "a size is not positive");
@@ -70,7 +72,7 @@ public record RandomModel(
                 "the vocabulary needs at least " + RandomVocabulary.MIN_SIZE + " tokens");
         require(
                 experts >= 0 && expertsUsed >= 0 && expertsUsed <= experts,
-                "no more experts can be used than there are");
+                "the number of active experts must be between 0 and the number of experts");
     }
 
     /** The names that {@link #preset} accepts. */
@@ -120,7 +122,7 @@ public record RandomModel(
                             seed);
             default ->
                     throw new IllegalArgumentException(
-                            "no shape is called %s; there are %s".formatted(name, presets()));
+                            "unknown shape %s; choose one of %s".formatted(name, presets()));
         };
     }
 

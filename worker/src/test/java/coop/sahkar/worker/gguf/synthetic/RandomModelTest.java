@@ -94,7 +94,7 @@ class RandomModelTest {
         assertThat(large.kvHeads()).isEqualTo(4);
         assertThat(RandomModel.preset("160M", TensorType.Q4_0, 1).blocks()).isEqualTo(12);
         assertThatThrownBy(() -> RandomModel.preset("7B", TensorType.Q4_0, 1))
-                .hasMessage("no shape is called 7B; there are [160M, 1.1B]");
+                .hasMessage("unknown shape 7B; choose one of [160M, 1.1B]");
     }
 
     @Test
@@ -130,6 +130,6 @@ class RandomModelTest {
         assertThatThrownBy(() -> small.withVocabulary(9)).hasMessageContaining("at least 354");
         assertThatThrownBy(() -> small.withExperts(2, 3)).hasMessageContaining("experts");
         assertThatThrownBy(() -> RandomModel.small(Architecture.LLAMA, TensorType.IQ1_S, 1))
-                .hasMessageContaining("not in IQ1_S");
+                .hasMessageContaining(", not IQ1_S");
     }
 }
